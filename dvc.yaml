@@ -3,8 +3,6 @@
 #
 # `scan` notes raw files, edited code and versions. A stage that they do not affect finds its results in the store.
 #
-# `deps` lists only direct inputs. The parameters `manifests.*` track the others.
-#
 # DVC deletes the outputs of a stage before it runs the stage. `persist: true` keeps trained networks if it then fails.
 
 stages:
@@ -31,7 +29,6 @@ stages:
         - clips
         - edited_code
         - versions.clips
-        - manifests.clips
       outs:
       - data/${key}/clips
       - data/${key}.clips.csv:
@@ -41,6 +38,7 @@ stages:
     do:
       cmd: python -m flows.stage segmentation_model --dataset ${key}
       deps:
+      - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
       params:
       - machine.device
@@ -53,8 +51,6 @@ stages:
         - segmentation_model
         - edited_code
         - versions.segmentation_model
-        - manifests.scan
-        - manifests.segmentation_model
       outs:
       - data/${key}/segmentation_model:
           persist: true
@@ -73,7 +69,6 @@ stages:
         - segmentation
         - edited_code
         - versions.segmentation
-        - manifests.segmentation
       outs:
       - data/${key}/segmentation
   segmentation_scores:
@@ -81,14 +76,13 @@ stages:
     do:
       cmd: python -m flows.stage segmentation_scores --dataset ${key}
       deps:
+      - data/${key}/clips/manifest.csv
       - data/${key}/segmentation/manifest.csv
       params:
       - data/${key}.hashes.yaml:
         - segmentation_scores
         - edited_code
         - versions.segmentation_scores
-        - manifests.clips
-        - manifests.segmentation_scores
       outs:
       - data/${key}/segmentation_scores/manifest.csv
       - data/${key}/segmentation_scores/metrics.json:
@@ -107,7 +101,6 @@ stages:
         - optical_flow
         - edited_code
         - versions.optical_flow
-        - manifests.optical_flow
       outs:
       - data/${key}/optical_flow
   instances:
@@ -115,6 +108,7 @@ stages:
     do:
       cmd: python -m flows.stage instances --dataset ${key}
       deps:
+      - data/${key}/clips/manifest.csv
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/segmentation/manifest.csv
       params:
@@ -125,8 +119,6 @@ stages:
         - instances
         - edited_code
         - versions.instances
-        - manifests.clips
-        - manifests.instances
       outs:
       - data/${key}/instances
   pose:
@@ -143,7 +135,6 @@ stages:
         - pose
         - edited_code
         - versions.pose
-        - manifests.pose
       outs:
       - data/${key}/pose
   edges:
@@ -160,7 +151,6 @@ stages:
         - edges
         - edited_code
         - versions.edges
-        - manifests.edges
       outs:
       - data/${key}/edges
   extra_maps:
@@ -168,6 +158,7 @@ stages:
     do:
       cmd: python -m flows.stage extra_maps --dataset ${key}
       deps:
+      - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
       params:
       - machine.device
@@ -185,8 +176,6 @@ stages:
         - extra_maps
         - edited_code
         - versions.extra_maps
-        - manifests.scan
-        - manifests.extra_maps
       outs:
       - data/${key}/extra_maps
   captions:
@@ -194,6 +183,7 @@ stages:
     do:
       cmd: python -m flows.stage captions --dataset ${key}
       deps:
+      - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
       params:
       - machine.device
@@ -211,8 +201,6 @@ stages:
         - captions
         - edited_code
         - versions.captions
-        - manifests.scan
-        - manifests.captions
       outs:
       - data/${key}/captions
   quality:
@@ -220,10 +208,13 @@ stages:
     do:
       cmd: python -m flows.stage quality --dataset ${key}
       deps:
+      - data/${key}/clips/manifest.csv
       - data/${key}/edges/manifest.csv
       - data/${key}/extra_maps/manifest.csv
       - data/${key}/instances/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
       - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
       params:
       - datasets.${key}.source
       - datasets.${key}.clips
@@ -241,10 +232,6 @@ stages:
         - captions
         - edited_code
         - versions.quality
-        - manifests.clips
-        - manifests.optical_flow
-        - manifests.segmentation
-        - manifests.quality
       outs:
       - data/${key}/quality
   quality_page:
@@ -252,8 +239,16 @@ stages:
     do:
       cmd: python -m flows.stage quality_page --dataset ${key}
       deps:
+      - data/${key}.files.csv
       - data/${key}/captions/manifest.csv
+      - data/${key}/clips/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/extra_maps/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/pose/manifest.csv
       - data/${key}/quality/manifest.csv
+      - data/${key}/segmentation/manifest.csv
       params:
       - quality_page
       - dataset
@@ -273,15 +268,6 @@ stages:
         - captions
         - edited_code
         - versions.quality_page
-        - manifests.scan
-        - manifests.clips
-        - manifests.optical_flow
-        - manifests.segmentation
-        - manifests.instances
-        - manifests.pose
-        - manifests.edges
-        - manifests.extra_maps
-        - manifests.quality_page
       outs:
       - reports/${key}.quality
   dataset:
@@ -290,10 +276,13 @@ stages:
       cmd: python -m flows.stage dataset --dataset ${key}
       deps:
       - data/${key}/captions/manifest.csv
+      - data/${key}/clips/manifest.csv
       - data/${key}/edges/manifest.csv
       - data/${key}/extra_maps/manifest.csv
       - data/${key}/instances/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
       - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
       params:
       - dataset
       - datasets.${key}.dataset
@@ -301,10 +290,6 @@ stages:
         - dataset
         - edited_code
         - versions.dataset
-        - manifests.clips
-        - manifests.optical_flow
-        - manifests.segmentation
-        - manifests.dataset
       outs:
       - data/${key}/dataset
   train:
@@ -312,7 +297,14 @@ stages:
     do:
       cmd: python -m flows.stage train --dataset ${key}
       deps:
+      - data/${key}/clips/manifest.csv
       - data/${key}/dataset/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/extra_maps/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
       params:
       - machine.device
       - machine.threads
@@ -322,14 +314,6 @@ stages:
         - train
         - edited_code
         - versions.train
-        - manifests.clips
-        - manifests.optical_flow
-        - manifests.segmentation
-        - manifests.instances
-        - manifests.pose
-        - manifests.edges
-        - manifests.extra_maps
-        - manifests.train
       outs:
       - data/${key}/train/manifest.csv:
           persist: true
@@ -347,7 +331,14 @@ stages:
     do:
       cmd: python -m flows.stage train_image_generator --dataset ${key}
       deps:
+      - data/${key}/clips/manifest.csv
       - data/${key}/dataset/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/extra_maps/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
       params:
       - machine.device
       - machine.threads
@@ -359,14 +350,6 @@ stages:
         - train_image_generator
         - edited_code
         - versions.train_image_generator
-        - manifests.clips
-        - manifests.optical_flow
-        - manifests.segmentation
-        - manifests.instances
-        - manifests.pose
-        - manifests.edges
-        - manifests.extra_maps
-        - manifests.train_image_generator
       outs:
       - data/${key}/train_image_generator:
           persist: true
@@ -375,6 +358,12 @@ stages:
     do:
       cmd: python -m flows.stage synthesize --dataset ${key}
       deps:
+      - data/${key}/clips/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/extra_maps/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
       - data/${key}/train/manifest.csv
       - data/${key}/train_image_generator/manifest.csv
       params:
@@ -385,13 +374,6 @@ stages:
         - synthesize
         - edited_code
         - versions.synthesize
-        - manifests.clips
-        - manifests.segmentation
-        - manifests.instances
-        - manifests.pose
-        - manifests.edges
-        - manifests.extra_maps
-        - manifests.synthesize
       outs:
       - data/${key}/synthesize
   evaluate:
@@ -399,23 +381,24 @@ stages:
     do:
       cmd: python -m flows.stage evaluate --dataset ${key}
       deps:
+      - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
+      - data/${key}.files.csv
+      - data/${key}/clips/manifest.csv
+      - data/${key}/dataset/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/segmentation/manifest.csv
       - data/${key}/synthesize/manifest.csv
+      - data/${key}/train/manifest.csv
       params:
       - machine.device
       - machine.threads
       - evaluate
       - datasets.${key}.evaluate
+      - datasets.${key}.source
       - data/${key}.hashes.yaml:
         - evaluate
         - edited_code
         - versions.evaluate
-        - manifests.clips
-        - manifests.segmentation
-        - manifests.optical_flow
-        - manifests.dataset
-        - manifests.evaluate
-      - data/${item.segmentation.weights_from}.hashes.yaml:
-        - manifests.segmentation_model
       outs:
       - data/${key}/evaluate/manifest.csv
       - data/${key}/evaluate/metrics.json:
@@ -425,7 +408,16 @@ stages:
     do:
       cmd: python -m flows.stage report --dataset ${key}
       deps:
+      - data/${key}/clips/manifest.csv
+      - data/${key}/dataset/manifest.csv
+      - data/${key}/edges/manifest.csv
       - data/${key}/evaluate/manifest.csv
+      - data/${key}/extra_maps/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
+      - data/${key}/synthesize/manifest.csv
+      - data/${key}/train/manifest.csv
       params:
       - report
       - train
@@ -435,18 +427,10 @@ stages:
         - report
         - edited_code
         - versions.report
-        - manifests.clips
-        - manifests.dataset
-        - manifests.train
-        - manifests.synthesize
-        - manifests.segmentation
-        - manifests.instances
-        - manifests.pose
-        - manifests.edges
-        - manifests.extra_maps
-        - manifests.report
       outs:
       - reports/${key}
+      plots:
+      - reports/${key}.preview.png
 metrics:
 - metrics
 artifacts:
@@ -456,6 +440,3 @@ artifacts:
   smoke:
     path: data/smoke/train/networks
     type: model
-plots:
-- reports/sample-street/media/preview.last.png
-- reports/smoke/media/preview.last.png

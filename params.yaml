@@ -16,10 +16,13 @@ clips:
   crop: null             # [width, height] or [left, top, width, height]: crop the source frames before scaling
   frames: 30
   stride: null           # frames between the starts of two training clips; null = same as frames
+  max_repeated: 0.8      # clips with a larger share of repeated frames are left out; null = keep all
+  video_format: 2        # for `storage: video`
 
 segmentation_model:
-  architecture: efficientnet_lite0   # null = the data set has no model of its own
-  backbone_weights: null # pretrained weights of the same backbone
+  architecture: fine_dinov2   # null = the data set has no model of its own
+  backbone_weights: efficientnet_lite0.ra_in1k   # DeepLabV3 needs others
+  join_kinds: true
   enlarge: 2.0
   label_every: 10
   crop: null             # [width, height] of random crops for training; null = whole frames
@@ -41,6 +44,7 @@ instances:
   backend: components
   options: {}
   min_pixels: 20
+  match_synonyms: true
   batch_size: 4
 
 optical_flow:
@@ -53,6 +57,8 @@ pose:
   backend: null          # null = no poses
   options: {}
   people: 1
+  track_hands: true
+  skip_confirmed: true
   batch_size: 4
   carry: 2
   missing: cut           # cut | refuse
@@ -93,13 +99,15 @@ train:
     blend: foreground_last   # foreground_last | paper
     mask: soft           # soft | binary
     each_alone: false    # true = make each frame without past frames
+    flow_from_maps: true
   appearance: null       # {width: 16, downsamplings: 3} = learn different looks of the same maps
   image_discriminator: {width: 16, layers: 3, scales: 2}
   video_discriminator: {width: 16, layers: 3, scales: 2, strides: [1, 3]}   # strides: [] = none
   face_discriminator: null   # only for poses; see catalog.dance
+  discriminators_see: features   # features | maps_and_frames, as in the paper
   gan: lsgan             # lsgan | hinge
   weights:
-    image_gan: 1.0
+    image_gan: 0.5
     image_feature_matching: 10.0
     image_real: 0.5
     image_fake: 0.5
@@ -115,11 +123,13 @@ train:
     reconstruction: 20.0   # not in the paper
     optical_flow: 5.0      # these two are lambda_W in the paper, where it is 10
     flow_warp: 5.0
-    temporal_warp: 30.0    # less flicker, but softer frames; 10 in the reference code
+    temporal_warp: 10.0    # more gives less flicker, but softer frames
     mask: 0.0
   vgg_weights: null      # weights of VGG19 for the perceptual loss; null = use MobileNetV2
   vgg_imagenet_norm: false
+  mobilenet_weights: mobilenetv2_100.ra_in1k
   initial_weights: null
+  initial_channels: by_name
   earlier_phases:        # first train on single frames, then on sequences with the settings below
     - {steps: 1000, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
   steps: 250
@@ -138,10 +148,12 @@ train:
     crop: null
     spacing: [1]
     drop_parts: 0.0
+    whole_things: true
   ema_decay: 0.0
+  ema_debias: true
   validation: {every: null, clips: 1, frames: 16, measure: reconstruction, take: last}
   checkpoints: {every: 1000, keep: 0}
-  save_every: 20
+  save_every: 100
   log_every: 10
   preview_every: 50
   precision: float32     # float32 | bfloat16 | float16
@@ -172,7 +184,8 @@ report:
 
 tables:                  # `make tables DATASET=NAME` trains each method once with each seed
   methods: [vid2vid, pix2pix_hd, covst, no_warping]   # all: pipeline/evaluation/baselines/methods.py
-  seeds: [1]
+  seeds: [1]             # train.seed replaces the first
+  from_train: true       # vid2vid with that seed is the model of the stage `train`
   long_frames: 600       # longer test clips have their own table
 
 # A dataset with the line `<<: *unchanged` gets these empty sections, which keep the defaults.
@@ -216,7 +229,6 @@ datasets:
     clips: {frames: 12}
     segmentation_model:    # learns from the labels of every tenth training frame
       architecture: fine
-      backbone_weights: efficientnet_lite0.ra_in1k
     segmentation: {weights_from: sample-street, votes: 4}
     instances: {}
     optical_flow: {strides: [1]}
@@ -226,8 +238,6 @@ datasets:
     dataset: {}
     train:
       initial_weights: pretrained/street/generator.safetensors
-      mobilenet_weights: mobilenetv2_100.ra_in1k
-      generator: {flow_from_maps: true}
       earlier_phases:
         - {steps: 20, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
         - {steps: 44, learning_rate: 0.001, window_frames: 1, sequence_frames: 1, batch_size: 2}
@@ -235,10 +245,8 @@ datasets:
       window_frames: 2
       sequence_frames: 8
       video_discriminator: {strides: [1]}
-      discriminators_see: features
       # With less weight on the colours, the bundled model's cloud turns into a purple stripe in this city's clear sky.
-      weights: {reconstruction: 100.0, perceptual: 4.0, image_gan: 0.5}
-      save_every: 100
+      weights: {reconstruction: 100.0, perceptual: 4.0, temporal_warp: 30.0}
     train_image_generator: {}
     synthesize: {}
     evaluate: {}
@@ -261,7 +269,7 @@ datasets:
       strides: [1, 3]
       frames_per_second: 15
     clips: {width: 64, height: 32, frames: 8}
-    segmentation_model: {label_every: 4, steps: 4, batch_size: 2}
+    segmentation_model: {architecture: efficientnet_lite0, label_every: 4, steps: 4, batch_size: 2}
     segmentation: {weights_from: smoke}
     instances: {min_pixels: 4}
     optical_flow: {}
@@ -270,9 +278,10 @@ datasets:
     quality_page: {}
     dataset: {}
     train:
-      generator: {width: 4, downsamplings: 2, blocks: 2}
+      generator: {width: 4, downsamplings: 2, blocks: 2, flow_from_maps: false}
       earlier_phases:
         - {steps: 2, window_frames: 1, sequence_frames: 1, discriminators: false}
+      discriminators_see: maps_and_frames
       image_discriminator: {width: 4}
       video_discriminator: {width: 4, strides: [1]}   # stride 3 needs longer clips
       steps: 4

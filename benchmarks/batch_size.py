@@ -22,7 +22,7 @@ CLIP = {"width": 64, "height": 32}
 CLIP_FRAMES = 8
 CASES = ((1, 1.0), (8, 1.0), (8, 2.8))
 """The batch size, and the scale of the learning rates."""
-SCORES = {"psnr": "PSNR", "resnet_distance": "distance", "flow_distance": "motion distance", "sharpness": "sharpness"}
+SCORES = {"psnr": "PSNR", "resnet_distance": "distance", "flow_distance": "flow distance", "sharpness": "sharpness"}
 
 
 def main() -> None:

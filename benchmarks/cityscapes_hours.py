@@ -7,7 +7,7 @@ Disks, the exchange between GPUs, and operations other than convolutions and mat
 import argparse
 from collections.abc import Callable, Iterator
 from contextlib import chdir
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from fractions import Fraction
 from pathlib import Path
 from time import process_time
@@ -47,34 +47,6 @@ TRAIN_FRAMES, TEST_FRAMES = 89_250, 17_900
 FRAMES = TRAIN_FRAMES + TEST_FRAMES
 
 
-@dataclass(frozen=True)
-class Release:
-    """How a release uses the machine."""
-
-    workers: int = CORES
-    counting_workers: int = CORES
-    segmenter_precision: str = "bfloat16"
-    segmenter_readers: int = GPU_READERS
-    readers: int = CORES // GPUS
-    always_checkpoints: bool = False
-    auc_windows: int = 1
-    reads_tests_ahead: bool = True
-
-
-THIS = Release()
-OLD_PROJECT = Release(
-    counting_workers=1,
-    segmenter_precision="float32",
-    segmenter_readers=1,
-    readers=1,
-    always_checkpoints=True,
-    auc_windows=GPUS,
-    reads_tests_ahead=False,
-)
-OLD_CLONE = replace(OLD_PROJECT, workers=GPUS)
-"""Release 0.16.0, in a project of its own and in a clone."""
-
-
 class Time(NamedTuple):
     seconds: float
     gpu_seconds: float = 0.0
@@ -94,13 +66,12 @@ class PhaseCost:
     reading: float
     window_bytes: int
 
-    def time(self, release: Release) -> Time:
-        has_room = not release.always_checkpoints and self.gigabytes_without < MAX_SHARE * CARD_GIGABYTES
+    def time(self) -> Time:
+        has_room = self.gigabytes_without < MAX_SHARE * CARD_GIGABYTES
         computing = self.without_checkpointing if has_room else self.with_checkpointing
-        readers = min(release.readers, READ_AHEAD_BYTES // self.window_bytes)
-        tests = (self.test_loss + release.auc_windows * self.aucs) / MEASURE_EVERY
-        reading_tests = 0 if release.reads_tests_ahead else (1 + release.auc_windows) * self.reading / MEASURE_EVERY
-        seconds = max(computing, self.reading / readers) + tests + reading_tests
+        readers = min(CORES // GPUS, READ_AHEAD_BYTES // self.window_bytes)
+        tests = (self.test_loss + self.aucs) / MEASURE_EVERY
+        seconds = max(computing, self.reading / readers) + tests
         return Time(self.steps * seconds, self.steps * (GPUS * computing + tests))
 
 
@@ -122,14 +93,9 @@ def main() -> None:
             "train": list(phase_costs(entry, entry.train)),
             "train_image_generator": list(phase_costs(entry, image.apply_to(entry.train), image=image.generator)),
         }
-    columns = [stage_times(release, entry, cpu, counted, phases) for release in (THIS, OLD_CLONE, OLD_PROJECT)]
-    for times in columns:
-        times["all"] = Time(*map(sum, zip(*times.values(), strict=True)))
-    rows = ([stage, *(cell for times in columns for cell in cells(times[stage]))] for stage in columns[0])
-    header = ["hours", "busy GPUs", "0.16.0 in a clone", "busy GPUs", "0.16.0 in a project", "busy GPUs"]
-    print_table(["stage", *header], rows)
-    this, clone, project = (times["all"].seconds for times in columns)
-    print(f"This release takes {this / clone:.2f} of the hours in a clone, and {this / project:.2f} in a project.")
+    times = stage_times(entry, cpu, counted, phases)
+    times["all"] = Time(*map(sum, zip(*times.values(), strict=True)))
+    print_table(["stage", "hours", "busy GPUs"], ([stage, *cells(time)] for stage, time in times.items()))
 
 
 def cells(time: Time) -> list[str]:
@@ -137,7 +103,6 @@ def cells(time: Time) -> list[str]:
 
 
 def stage_times(
-    release: Release,
     entry: params.Entry,
     cpu: dict[str, float],
     counted: dict[str, float],
@@ -146,20 +111,20 @@ def stage_times(
     def by_frames(stage: str, frames: int, precision: str = "float32") -> Time:
         """A worker alternates between its core and its GPU, which it may share."""
         on_gpu = counted[stage] / OPERATIONS_PER_SECOND[precision]
-        workers = min(release.workers, GPUS * WORKERS_PER_GPU)
+        workers = min(CORES, GPUS * WORKERS_PER_GPU)
         return Time(frames * max(on_gpu / GPUS, (on_gpu + cpu[stage]) / workers), frames * on_gpu)
 
     def training(stage: str) -> Time:
-        return Time(*map(sum, zip(*(phase.time(release) for phase in phases[stage]), strict=True)))
+        return Time(*map(sum, zip(*(phase.time() for phase in phases[stage]), strict=True)))
 
     steps = entry.segmentation_model.steps
-    computing = counted["segmentation_model"] / OPERATIONS_PER_SECOND[release.segmenter_precision]
-    reading = cpu["segmentation_model"] / release.segmenter_readers
+    computing = counted["segmentation_model"] / OPERATIONS_PER_SECOND["bfloat16"]
+    reading = cpu["segmentation_model"] / GPU_READERS
     return {
-        "clips": Time(FRAMES * cpu["clips"] / release.workers),
+        "clips": Time(FRAMES * cpu["clips"] / CORES),
         "segmentation_model": Time(steps * max(computing, reading), steps * computing),
         **{stage: by_frames(stage, FRAMES) for stage in ("segmentation", "optical_flow", "instances")},
-        "dataset": Time(FRAMES * cpu["dataset"] / release.counting_workers),
+        "dataset": Time(FRAMES * cpu["dataset"] / CORES),
         **{stage: training(stage) for stage in phases},
         "synthesize": by_frames("synthesize", TEST_FRAMES, "bfloat16"),
         "evaluate": by_frames("evaluate", TEST_FRAMES),

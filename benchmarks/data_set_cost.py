@@ -137,8 +137,9 @@ def put(videos: list[Path], count: int, folder: str) -> None:
 
 
 def set_in_params(place: list[str], **settings: object) -> None:
-    for name, value in settings.items():
-        edit_params.edit(lambda text: edit_params.put_nested(text, place, name, value))  # noqa: B023
+    with edit_params.editing() as content:
+        for name, value in settings.items():
+            edit_params.put(content, [*place, name], value)
 
 
 def new(name: str, folder: str = "") -> Cost:

@@ -73,7 +73,8 @@ def new_project(raw: Path, name: str) -> Path:
     folder.mkdir()
     with chdir(folder):
         vid2vid("new", str(raw), "--task", "edges", "--name", NAME)
-        edit_params.edit(lambda text: edit_params.put(text, "machine", "stall_seconds", STALL_SECONDS))
+        with edit_params.editing() as content:
+            edit_params.put(content, ["machine", "stall_seconds"], STALL_SECONDS)
     return folder
 
 

@@ -56,7 +56,7 @@ def add_dataset(row: str, video: Path, test_frames: int) -> None:
         warm_up = {**phase, "steps": 150, "decay_from": 1.0, "discriminators": False}
         train["earlier_phases"] = [warm_up, {**phase, "steps": phase["steps"] - 150, "learning_rate": 0.0015}]
         train.update(discriminators=True, video_discriminator={"strides": [1]}, learning_rate=0.0005, ema_decay=0.98)
-        train["weights"].update(reconstruction=5.0, perceptual=4.0, image_gan=1.0)
+        train["weights"] = {"reconstruction": 5.0, "perceptual": 4.0, "image_gan": 1.0}
         train["refiner"]["base_frames"] = "degraded"
         train["refiner"]["weights"]["reconstruction"] = 20.0
     yaml.dump(settings, paths.PARAMS)

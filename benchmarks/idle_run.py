@@ -74,6 +74,7 @@ def tiny_snippets(project: Path, checkout: Path) -> None:
         settings = YAML().load(paths.PARAMS)
         # as all releases have
         settings["machine"] = {"device": "cpu", "threads": 1, "devices": 1, "workers": 2, "task_runner": "local"}
+        settings["clips"].pop("max_repeated", None)  # the frames of a snippet are one image
         settings["datasets"]["tiny"].update(
             source={"kind": "cityscapes", "path": "raw"},
             clips={"width": 32, "height": 16, "frames": 3, "stride": SNIPPET},

@@ -47,7 +47,7 @@ SCALES = 2
 WINDOW_FRAMES = {1: 3, 2: 2}
 """By the number of scales. The entry's windows, of up to 12 frames, would leave time for a quarter of the steps."""
 TRAIN_FRAMES, TEST_FRAMES = 14, 24
-SCORES = {"resnet_distance": "distance", "flow_distance": "motion distance", "own_flicker": "flicker"}
+SCORES = {"resnet_distance": "distance", "flow_distance": "flow distance", "own_flicker": "flicker"}
 
 
 def main() -> None:

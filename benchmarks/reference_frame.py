@@ -42,7 +42,7 @@ ROWS = {
     "poses": "--task person --resolution 480p --group-by {group}",
     "faces": "--task face --group-by {group}",
 }
-SCORES = {"PSNR": "psnr", "distance": "resnet_distance", "motion distance": "flow_distance", "sharpness": "sharpness"}
+SCORES = {"PSNR": "psnr", "distance": "resnet_distance", "flow distance": "flow_distance", "sharpness": "sharpness"}
 SETTINGS = {"clips": {"max_test_frames": TEST_FRAMES, "spread": False}}
 WITHOUT_LABELLER = {"segmentation_model": {"architecture": None, "backbone_weights": None}}
 

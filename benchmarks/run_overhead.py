@@ -67,8 +67,8 @@ class Project:
         return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
 
     def change(self, section: list[str], name: str, value: object) -> None:
-        with chdir(self.folder):
-            edit_params.edit(lambda text: edit_params.put_nested(text, section, name, value))
+        with chdir(self.folder), edit_params.editing() as content:
+            edit_params.put(content, [*section, name], value)
 
 
 def main() -> None:

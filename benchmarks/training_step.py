@@ -45,7 +45,7 @@ from pipeline.training.trainer import Trainer
 
 CASES: dict[str, dict[str, object]] = {  # changes of the section `train`
     "here": {},
-    "with the discriminators of new datasets": {"discriminators_see": "features"},
+    "with the default discriminators": {"discriminators_see": "features"},
     "with checkpointing": {"checkpointing": True},
     "in bfloat16": {"precision": "bfloat16"},
 }
@@ -66,6 +66,8 @@ def main() -> None:
         MapKind(LabelCondition(palettes.load("sample_street")), InstanceCondition()),
         load(PARAMS).default_section(params.Train),
     )
+    as_in_paper = p.generator.model_copy(update={"flow_from_maps": False})
+    p = p.model_copy(update={"discriminators_see": "maps_and_frames", "generator": as_in_paper})
     steps = {
         name: training_step(p.model_copy(update=changes), maps, (width, height), "cpu")
         for name, changes in CASES.items()

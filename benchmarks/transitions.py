@@ -1,4 +1,4 @@
-"""How many transitions the search of `source.reading: 4` finds, beside the earlier searches and PySceneDetect.
+"""How many transitions the stage `clips` finds, beside PySceneDetect.
 
 Each VIDEO is one real shot. Pairs of them are joined with FFmpeg's filter xfade, in colour and in dim grey.
 Every second VIDEO is held out: the thresholds were chosen on the others, which `--development` takes.
@@ -79,13 +79,9 @@ class Joined:
         return any(one.start <= self.mixed.start and one.stop >= self.mixed.stop for one in found)
 
 
-def new_search(frames: list[Picture], *, confirm: bool) -> list[range]:
-    search = ShotSearch(lambda _: iter(frames), len(frames), scene_cuts.USUAL_THRESHOLD, confirm=confirm)
+def own_search(frames: list[Picture]) -> list[range]:
+    search = ShotSearch(lambda _: iter(frames), len(frames), scene_cuts.USUAL_THRESHOLD)
     return search.run([range(len(frames))])[1]
-
-
-def earlier_search(frames: list[Picture]) -> list[range]:
-    return [range(t, t) for t in scene_cuts.find_cuts(frames, scene_cuts.USUAL_THRESHOLD)]
 
 
 def scene_detect(detector_class: Callable[..., Any], frames: list[Picture]) -> list[range]:
@@ -95,11 +91,9 @@ def scene_detect(detector_class: Callable[..., Any], frames: list[Picture]) -> l
     return [range(cut.frame_num, cut.frame_num) for cut in cuts]
 
 
-CURRENT = "`reading: 4`"
+CURRENT = "ours"
 SEARCHES: dict[str, Search] = {
-    CURRENT: partial(new_search, confirm=True),
-    "`reading: 2`": partial(new_search, confirm=False),
-    "`reading: 1`": earlier_search,
+    CURRENT: own_search,
     **{name: partial(scene_detect, getattr(detectors, f"{name}Detector")) for name in ("Adaptive", "Content", "Hash")},
 }
 
@@ -205,7 +199,6 @@ def sampled_rows(shots: list[list[Picture]]) -> Iterator[list[str]]:
     changes = {"frames": 40, "stride": 400, "spread": True, "fit_to_shots": True}
     p = load(PARAMS).default_section(params.Clips).model_copy(update=changes)
     values: SequenceParameters = {"test_frames": 0, "frames_per_second": None, "scene_threshold": 3.0}
-    values |= {"transitions": True, "confirm_transitions": True}
     sequences = [SourceSequence(f"film{number}", "videos", ("film.mp4",), values) for number in range(FILM_NAMES)]
     with TemporaryDirectory() as folder:
         video.write_mp4(Path(folder, "film.mp4"), frames, f"{RATE}/1", crf=23)

@@ -15,8 +15,7 @@ from flows import environment
 from flows.training_view import TrainingView
 from pipeline import paths
 from pipeline.engine.stages import STAGES
-from pipeline.evaluation.report.score_table import score_rows
-from pipeline.params.metrics import method_labels
+from pipeline.evaluation.report.score_table import ModelScores
 
 TRAINING_SECONDS = 10.0
 """How often the page of a training is renewed."""
@@ -43,12 +42,12 @@ class Artifacts:
     def show_scores(self, dataset: str, *, is_custom: bool) -> None:
         """Shows the report's table of scores, with a column for each method."""
         scores = json.loads((paths.stage(dataset, "evaluate") / "metrics.json").read_text())
-        labels = method_labels(scores, is_custom=is_custom)
+        table = ModelScores.of(scores, is_custom=is_custom)
         rows: list[dict[str, object]] = [
-            {"score": row.name, **dict(zip(labels.values(), row.cells, strict=True))}
-            for row in score_rows([scores[method] for method in labels])
+            {"score": row.name, **{name: row.cells[n] + " *" * (n in row.best) for n, name in enumerate(table.labels)}}
+            for row in table.rows
         ]
-        self.show_table("scores", dataset, rows=rows, description="Scores. An arrow points to the better values.")
+        self.show_table("scores", dataset, rows=rows, description=f"{table.result} A star marks the best value.")
 
     def show_label_scores(self, dataset: str) -> None:
         """Shows the IoU of the predicted labels, if test frames have true ones."""

@@ -4,23 +4,23 @@ import logging
 import re
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from math import ceil
 from pathlib import Path
 from typing import Any
 
 import numpy as np
-from dvc.api import DVCFileSystem
 from dvc.exceptions import DvcException
 
-from flows.experiments import Experiment
+from flows.experiments import Experiment, open_revision
 from pipeline import paths
 from pipeline.commands.score import other_methods
 from pipeline.commands.score.frame_pairing import FITS
 from pipeline.commands.score.pairing_check import PairingOptions
 from pipeline.commands.score.scored_files import is_pattern
 from pipeline.commands.synthesize.command import prepare_torch
-from pipeline.errors import InputError
+from pipeline.errors import InputError, with_unit
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.evaluation.report import comparison
 from pipeline.evaluation.report.comparison import ComparedMethod
@@ -39,6 +39,7 @@ def run(
     given_frames: int | None = None,
     *,
     baselines: bool = False,
+    common_frames: bool = False,
     pair_by: Sequence[str] = (),
     offset: Sequence[str] = (),
     fit: Sequence[str] = (),
@@ -53,6 +54,7 @@ def run(
         raise InputError(f"--given-frames {given_frames}: give a number of frames, such as 1")
     folders = {label: folder for label, folder in parsed.items() if folder}
     chosen = _pairing_options([*folders], given_frames, {"--pair-by": pair_by, "--offset": offset, "--fit": fit})
+    chosen = {label: replace(options, common_frames=common_frames) for label, options in chosen.items()}
     with arrays.temporary_folder() as copies:
         experiments = _open_experiments([label for label in parsed if label not in folders], datasets, copies)
         methods = {experiment.label: experiment.as_method() for experiment in experiments}
@@ -62,16 +64,17 @@ def run(
         out = out or paths.REPORTS / f"{experiments[0].dataset}.compare"
         written_files = partial(comparison.written_files, others=[".gitignore"] if is_default else [])
         with outputs.writing_folder(out, written_files) as new:
-            if folders or given_frames:
+            own = _in_workspace(experiments)
+            skip_others = are_same and len({experiment.given_frames for experiment in experiments}) > 1
+            if folders or given_frames or (skip_others and own and not own.recorded_entry().application):
                 if not are_same:
                     raise InputError(f"{' and '.join(methods)} have different test clips: name only one of them")
                 methods |= _score_on_same_frames(experiments, folders, chosen, given_frames, baselines=baselines)
-            elif are_same and len(counts := {experiment.given_frames for experiment in experiments}) > 1:
-                notice(f"warning: the models skip different frames: add --given-frames {max(counts)} to score the same")
             columns = [methods[label] for label in parsed]
             if baselines:
-                columns += methods[(_in_workspace(experiments) or experiments[0]).label].baselines()
-            lines = comparison.write(columns, new, clips=clips, groups=groups)
+                columns += methods[(own or experiments[0]).label].baselines()
+            scored = set.intersection(*(set(column.clip_frames()) for column in columns))
+            lines = comparison.write(columns, new, clips=[clip for clip in clips if clip.name in scored], groups=groups)
             if is_default:  # in another folder, it would hide the user's files from git
                 (new / ".gitignore").write_text("*\n")
     print(*lines, f"\n{out} has {', '.join(comparison.FILES)}.", sep="\n")
@@ -118,7 +121,7 @@ def _pairing_options(
 
 def _is_revision(name: str) -> bool:
     with suppress(DvcException, ValueError):
-        return bool(DVCFileSystem(".", rev=name).exists(paths.PARAMS.as_posix()))
+        return bool(open_revision(name).exists(paths.PARAMS.as_posix()))
     return False
 
 
@@ -137,7 +140,7 @@ def _open_experiments(labels: list[str], datasets: list[str], copies: Path) -> l
             revision, dataset = label, next(iter(named))
         experiment = Experiment(label, dataset, revision, copies / str(number))
         if not revision and experiment.recorded_entry().evaluate != load(paths.PARAMS).entry(dataset).evaluate:
-            notice(f"warning: the section evaluate of {dataset} has changed: `vid2vid run {dataset}` applies it")
+            raise InputError(f"the section evaluate of {dataset} has changed: `vid2vid run {dataset}` applies it")
         experiments.append(experiment)
     return experiments
 
@@ -152,7 +155,8 @@ def _common_clips(experiments: list[Experiment]) -> tuple[list[RealClip], bool]:
         versions = [experiment.real_clip(name) for experiment in experiments]
         if all(np.array_equal(clip.rgb(0), versions[0].rgb(0)) for clip in versions):
             clips.append(min(versions, key=lambda clip: len(clip.times)))
-    return clips, len(clips) == len(sample) and all(test.equals(tests[0]) for test in tests)
+    scored = {frozenset(row["clip"] for row in experiment.scores["clips"]) for experiment in experiments}
+    return clips, len(clips) == len(sample) and len(scored) == 1 and all(test.equals(tests[0]) for test in tests)
 
 
 def _in_workspace(experiments: list[Experiment]) -> Experiment | None:
@@ -177,7 +181,14 @@ def _score_on_same_frames(
     given = max(given_frames or 0, *(experiment.given_frames for experiment in experiments))
     clips = other_methods.scored_clips(own.dataset, given)
     opened = {label: other_methods.open_folder(label, path, clips, chosen[label]) for label, path in folders.items()}
-    common = [other_methods.covered_part(clip, [videos[clip.name] for _, videos in opened.values()]) for clip in clips]
+    complete = [clip for clip in clips if all(clip.name in videos for _, videos in opened.values())]
+    if not complete:
+        raise InputError(f"{' and '.join(folders)} have no test clip in common: generate the same clips with all")
+    copied = max((method.copies.stop for method, _ in opened.values() if method.copies), default=0)
+    if given_frames is None and copied > given:
+        notice(f"a method begins with copies of real frames, so all skip {with_unit(copied, 'frame')} of each clip")
+        complete = other_methods.skip_frames(complete, copied)
+    common = [other_methods.covered_part(one, [videos[one.name] for _, videos in opened.values()]) for one in complete]
     methods = {one.label: one.as_method() for one in experiments if one.given_frames < given or common != clips}
     if not (methods or opened):
         return {}
@@ -192,4 +203,9 @@ def _score_on_same_frames(
     if methods:
         together = with_scores([*methods.values()], baselines=baselines and own.label in methods)
         scored |= dict(zip(methods, together, strict=True))
+    # A method from a folder has no record of its training, so only the models have a description of the test.
+    for one in (one for one in experiments if one.label in scored):
+        new, about = scored[one.label].scores, one.scores["test"].keys() & {"footage", "left_out"}
+        test = new["test"] | {name: one.scores["test"][name] for name in about}
+        scored[one.label] = replace(scored[one.label], scores=new | {"test": test})
     return scored

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING
 from flows import stage as stage_command
 from flows.last_run import LastRun
 from pipeline import paths
-from pipeline.engine import main_scores, raw_scan
+from pipeline.engine import main_scores, raw_scan, versions
 from pipeline.engine.cache import file_hashes, foreign_files, stage_outputs
 from pipeline.engine.checks import detector_classes, preflight, size_changes
 from pipeline.engine.declaration import Stage
@@ -26,10 +26,9 @@ from pipeline.engine.unused_stages import is_unused, skip_if_unused
 from pipeline.engine.workers import pool
 from pipeline.errors import InputError, with_unit
 from pipeline.io.store import Store
-from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params.file import Params, load
 from pipeline.preprocessing import backends
-from pipeline.project import add_dataset, demos, new_dataset, stage_files
+from pipeline.project import add_dataset, demos, new_dataset, stage_files, typed_entries
 from pipeline.project.create import create_if_missing
 from pipeline.runtime import allocator, log, progress
 
@@ -44,6 +43,7 @@ def add_missing(dataset: str, path: Path | None) -> None:
         examples = load(paths.release("params.yaml"))
         if dataset in {*demos.DEMOS, *examples.datasets(), *examples.catalog()}:  # others exist only in a project
             create_if_missing()
+    typed_entries.register(dataset)
     if dataset in demos.DEMOS:
         return demos.add_missing(dataset)
     all_params = load(paths.PARAMS)
@@ -69,6 +69,8 @@ def check_options(
             progress.notice("--dry and --trial pull nothing, so they show the state of this clone")
     elif sync and (recompute or path):
         raise InputError("--sync needs committed settings, but --recompute and --path change them: omit --sync")
+    elif sync and paths.PARAMS.is_file() and (typed := [*load(paths.PARAMS).incomplete()]):
+        raise InputError(f"--sync needs complete entries: run `vid2vid check {typed[0]}`, and commit what it adds")
 
 
 @dataclass(frozen=True)
@@ -101,12 +103,13 @@ class PreparedRun:
                 yield
             finally:
                 recorder.write()
+                for dataset in {step.target.dataset for step in self.steps}:
+                    main_scores.restore(dataset)
 
     def record_scans(self) -> None:
         """Records the lists of raw files, which the first stages read."""
-        if project_has_stage(SCAN):
-            for dataset in sorted({step.target.dataset for step in self.steps}):
-                self._recorder.record(Target(SCAN, dataset))
+        for dataset in sorted({step.target.dataset for step in self.steps}):
+            self._recorder.record(Target(SCAN, dataset))
 
     def run_stage(
         self, step: StageForecast, server: str = "", parent: "RunDisplay | None" = None, cancelled: Event | None = None
@@ -146,8 +149,8 @@ def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRu
     if targets[0].dataset in add_dataset.GPU_ENTRIES:
         add_dataset.warn_of_cpu(targets[0].dataset)
     stages = with_upstream(targets, all_params)
-    preflight.require_in_project([stage.stage for stage in stages])
     datasets = sorted({stage.dataset for stage in stages})
+    versions.require_updated(all_params, datasets)
     needs_tables = any(STAGES[target.stage].dvc_file != paths.DVC_YAML for target in targets)
     if needs_tables and not paths.TABLES_DVC_YAML.exists():
         stage_files.write(paths.TABLES_DVC_YAML)
@@ -163,9 +166,8 @@ def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRu
     with pool.warming_up(_never_run(stages, all_params), all_params.machine):
         for dataset in datasets:
             stage_outputs.adopt_outputs(dataset)
-            if project_has_stage(SCAN):
-                file_hashes.write(dataset, all_params.entry(dataset))
-                main_scores.restore(dataset)
+            file_hashes.write(dataset, all_params.entry(dataset))
+            main_scores.restore(dataset)
         steps = DryRun(all_params, files).steps(stages)
         if any(step.problem for step in steps if step.is_outdated):
             require_runnable(steps, all_params)
@@ -246,6 +248,7 @@ def dry_run(
     all_params = all_params or load(paths.PARAMS)
     stages = with_upstream(targets, all_params)
     datasets = {stage.dataset for stage in stages}
+    versions.require_updated(all_params, datasets)
     files = {dataset: raw_scan.list_raw_files(dataset, dry=True) for dataset in datasets}
     _warn_of_stored_results(stages, all_params)
     return DryRun(all_params, files, count_clips=count_clips).steps(stages)

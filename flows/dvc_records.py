@@ -23,11 +23,10 @@ from dvc.repo import Repo, lock_repo
 from flows import stage_locks
 from flows.stage_locks import DVC_TMP
 from pipeline import paths
-from pipeline.engine import dvc_inputs, main_scores
+from pipeline.engine import main_scores
 from pipeline.engine.stages import SCAN, STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError, one_line
-from pipeline.io.dvc_lock import MANIFESTS
 from pipeline.params.file import load
 from pipeline.runtime.progress import waiting
 
@@ -75,12 +74,8 @@ class Recorder:
             with waiting(f"{target}: DVC is hashing the inputs"), self._locked():
                 stage.save_deps()
             yield
-            md5 = dvc_inputs.update_manifest(target.dataset, target.stage)
             main_scores.update(target.dataset, target.stage)
             with waiting(f"{target}: DVC is adding the output to its cache"), self._locked():
-                for dependency in stage.deps:
-                    if (own := f"{MANIFESTS}.{target.stage}") in getattr(dependency, "params", ()):
-                        dependency.hash_info.value[own] = md5
                 stage.save_outs()
                 for output in stage.outs:
                     output.commit()
@@ -89,7 +84,7 @@ class Recorder:
     def claiming(
         self, target: Target, read: Iterable[str] = (), written: Iterable[str] = (), *, has_lock: bool = False
     ) -> AbstractContextManager[None]:
-        """Locks these files, and all inputs of the stage. `dvc repro` itself locks only those in `deps`."""
+        """Locks these files, and all inputs of the stage. `deps` lacks some models, and often the raw files."""
         inputs = []
         if target.stage != SCAN:  # locking NAME.files.csv keeps a scan from running during the stage
             folders = (earlier.folder for earlier in target.reads(load(paths.PARAMS)))
@@ -137,7 +132,8 @@ class Recorder:
         with _as_input_errors():
             for output in self._stage(target).outs:
                 if output.hash_info and not output.exists:
-                    output.checkout()
+                    with suppress(FileNotFoundError):  # it was never pulled, so nothing is lost
+                        output.checkout()
 
     def _stage(self, target: Target) -> Any:
         file = STAGES[target.stage].dvc_file if target.stage in STAGES else paths.DVC_YAML

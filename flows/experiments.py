@@ -10,26 +10,31 @@ from typing import Any
 import pandas as pd
 from dvc.api import DVCFileSystem
 
-from flows.get_dataset import as_input_errors
+from flows.get_dataset import as_input_errors, open_subfolder
 from pipeline import params, paths
 from pipeline.engine.cache import records
 from pipeline.engine.checkpoints import model_status
 from pipeline.engine.checkpoints.model_records import portable_settings
+from pipeline.engine.checks.split_leaks import sequence_groups
 from pipeline.errors import InputError
 from pipeline.evaluation.real_clips import ReadFrame, RealClip
 from pipeline.evaluation.report.comparison import ComparedMethod, scoring_settings
 from pipeline.inference import provenance
 from pipeline.io import arrays, dvc_lock
 from pipeline.io.split_table import read_index
-from pipeline.io.video.files import VIDEOS
 from pipeline.params.file import load, parse
 from pipeline.params.metrics import WARPED_REFERENCE
 from pipeline.params.model_types import require_ability
 from pipeline.preprocessing.clips import raw_files
-from pipeline.preprocessing.clips.groups import group_of
-from pipeline.preprocessing.clips.sources import faceforensics, find_sequences
 
 UNCOMPARED = ("quality_page", "report", "tables")
+
+
+def open_revision(revision: str) -> Any:
+    """Returns the files of this project at a revision. The project may be in a subfolder of the git repository."""
+    top = DVCFileSystem(".", rev=revision)
+    folder = Path.cwd().relative_to(Path(top.repo.scm.root_dir).resolve())
+    return DVCFileSystem(repo=open_subfolder(top.repo, folder.as_posix())) if folder.parts else top
 
 
 @dataclass
@@ -44,7 +49,7 @@ class Experiment:
     @cached_property
     def _project(self) -> Any:
         with as_input_errors(f"{self.label} is no dataset, revision or experiment: `dvc exp list` shows these"):
-            return DVCFileSystem(".", rev=self.revision)
+            return open_revision(self.revision)
 
     @cached_property
     def _entry(self) -> params.Entry:
@@ -127,7 +132,7 @@ class Experiment:
         source, by_sequence = self._entry.source, {}
         if getattr(source, "group_by", None) or isinstance(source, params.FaceForensics):
             files = sorted(raw_files.read(self._fetch(paths.files_table(self.dataset))))
-            by_sequence = _sequence_groups(source, files)
+            by_sequence = sequence_groups(source, files)
         return {str(clip): by_sequence.get(name, name) for clip, name in self.test_clips["sequence"].items()}
 
     def as_method(self) -> ComparedMethod:
@@ -150,16 +155,3 @@ class Experiment:
             note=note,
             scored_with=scoring_settings(self.recorded_entry()),
         )
-
-
-def _sequence_groups(source: params.Source, files: list[str]) -> dict[str, str]:
-    """Returns the group of each sequence. It uses only the names of the files, because the footage may be absent."""
-    assert isinstance(source, params.Frames | params.VideoFiles)
-    unread: dict[str, Any] = {"sequences": None, "splits": None}
-    if isinstance(source, params.VideoFiles):
-        unread |= {"frames_per_second": None, "single_pass": True}
-        files = [file for file in files if file.lower().endswith(VIDEOS)]
-    sequences = find_sequences(source.model_copy(update=unread), files)
-    if pattern := source.group_by:
-        return {sequence.name: group_of(sequence.listed_as, pattern) for sequence in sequences}
-    return {sequence.name: faceforensics.person(sequence.listed_as) for sequence in sequences}

@@ -93,10 +93,10 @@ def _projects(repository: str, rev: str, remote: str | None, subfolder: str) -> 
         raise InputError(
             f"there is no project in {subfolder} at {rev}: with --subfolder, name one of {', '.join(folders)}"
         )
-    return {folder: top if folder == "." else _open_subfolder(top, folder, remote) for folder in chosen}
+    return {folder: top if folder == "." else open_subfolder(top, folder, remote) for folder in chosen}
 
 
-def _open_subfolder(top: Any, folder: str, remote: str | None) -> Any:
+def open_subfolder(top: Any, folder: str, remote: str | None = None) -> Any:
     on_disk = Path(top.scm.root_dir, folder, Repo.DVC_DIR)
     # Read the config from the disk, so that a remote with a relative path is found.
     config = {"remote": Config(str(on_disk))["remote"]} if on_disk.is_dir() else None

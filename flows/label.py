@@ -5,11 +5,9 @@ from pathlib import Path
 
 from flows.run import run as run_stages
 from pipeline import params, paths
-from pipeline.engine import raw_scan
+from pipeline.engine import raw_scan, versions
 from pipeline.errors import InputError
 from pipeline.io import manifest
-from pipeline.older_releases.dvc_yaml import project_tracks_manifests
-from pipeline.params import yaml_file
 from pipeline.params.file import Params, load
 from pipeline.project.estimates import expected_time
 
@@ -63,9 +61,7 @@ def _require_found_labels(dataset: str, all_params: Params) -> None:
         raise InputError(
             f"datasets.{dataset}.segmentation_model.architecture must be dinov2, which learns from a few images"
         )
-    stages = yaml_file.read(paths.DVC_YAML)["stages"]
-    if not (project_tracks_manifests() or "files.csv" in str(stages["segmentation_model"]["do"]["deps"])):
-        raise InputError("the stages of this project are those of an older release: run `vid2vid update` first")
+    versions.require_updated(all_params, [dataset])
 
 
 def _describe_next_run(dataset: str, all_params: Params) -> str:

@@ -12,7 +12,7 @@ from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError
 from pipeline.params.file import Params, load
-from pipeline.project import edit_params
+from pipeline.project import edit_params, migration
 from pipeline.runtime.progress import notice
 
 
@@ -28,7 +28,8 @@ def with_request(stage: str | None, targets: list[Target], time: datetime | None
     entry = all_params.entry(dataset)
     now = _as_number(time or datetime.now(UTC))
     numbers = entry.recompute | {stage: max(now, entry.recompute.get(stage, 0) + 1)}
-    return all_params.with_entry(dataset, entry.model_copy(update={"recompute": numbers}))
+    clips = entry.clips.model_copy(update={"keep_older": False}) if stage == "clips" else entry.clips
+    return all_params.with_entry(dataset, entry.model_copy(update={"recompute": numbers, "clips": clips}))
 
 
 def save_request(
@@ -41,7 +42,10 @@ def save_request(
     requested, dataset = with_request(stage, targets, time), targets[0].dataset
     driver.require_runnable(driver.dry_run(targets, requested), requested, allow_training=allow_training)
     numbers = requested.entry(dataset).recompute
-    edit_params.edit(lambda text: edit_params.put_nested(text, ["datasets", dataset], "recompute", numbers))
+    with edit_params.editing() as content:
+        edit_params.put(content, ["datasets", dataset, "recompute"], numbers)
+        if stage == "clips":
+            migration.drop_old_values(content, ["datasets", dataset])
 
 
 def is_saved(stage: str, dataset: str, time: datetime) -> bool:

@@ -18,7 +18,7 @@ import psutil  # type: ignore[import-untyped]
 
 from flows import environment, run_queue, stage_locks
 from pipeline import paths
-from pipeline.engine import dvc_inputs, main_scores
+from pipeline.engine import main_scores
 from pipeline.engine.stages import SCAN, STAGES, require_stage
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import skip_if_unused
@@ -95,6 +95,7 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
             stage_locks.using_workspace() if stage_locks.DVC_TMP.parent.is_dir() else nullcontext(),
             _locking_files(target) if is_under_dvc else nullcontext(),
         ):
+            _prepare_older_results(target, is_under_dvc=is_under_dvc)
             if _is_kept_without_footage(target, is_under_dvc=is_under_dvc):
                 return 0
             if not run_and_report(target, environment.select_server(), abandoned=abandoned).failed:
@@ -115,9 +116,14 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
 
 
 def _finish(target: Target) -> None:
-    """Updates the files in git that describe the output."""
-    dvc_inputs.update_manifest(target.dataset, target.stage)
+    """Updates the files that describe the output."""
     main_scores.update(target.dataset, target.stage)
+    if "DVC_STAGE" in os.environ:
+        from pipeline.engine.cache import file_hashes
+
+        main_scores.restore(target.dataset, finished=target.stage)
+        # DVC records the hashes next. After `-s` or `--downstream`, no scan has updated them.
+        file_hashes.write(target.dataset, load(paths.PARAMS).entry(target.dataset))
 
 
 @contextmanager
@@ -194,6 +200,16 @@ def _run_and_report(target: Target, observer: "Observer", *, is_checked: bool) -
     return summary
 
 
+def _prepare_older_results(target: Target, *, is_under_dvc: bool) -> None:
+    """Refuses a project that is not updated. Takes back older clips, since only they tell what they were cut from."""
+    with allocator.fast_imports():
+        from pipeline.engine import versions
+
+    versions.require_updated(all_params := load(paths.PARAMS), [target.dataset])
+    if is_under_dvc and STAGES[target.stage].per == "sequence" and all_params.entry(target.dataset).clips.keep_older:
+        _restore_output(target)
+
+
 def _is_kept_without_footage(target: Target, *, is_under_dvc: bool) -> bool:
     """Returns whether the stage lacks its footage, and its output stays. Raises InputError if that is out of date."""
     from pipeline.engine import absent_footage
@@ -212,9 +228,14 @@ def _is_kept_without_footage(target: Target, *, is_under_dvc: bool) -> bool:
 def _scan(dataset: str) -> int:
     """Lists what DVC cannot see by itself."""
     with allocator.fast_imports():
-        from pipeline.engine import raw_scan
+        from pipeline.engine import raw_scan, versions
         from pipeline.engine.cache import file_hashes
 
+    versions.require_updated(load(paths.PARAMS), [dataset])
+    if baseline := os.environ.get("DVC_EXP_BASELINE_REV"):
+        from flows import overrides
+
+        overrides.require_effect(baseline, _processes_of_dvc()[-1].cmdline())
     raw_scan.scan(dataset)  # it also stores pulled results, before DVC removes any
     file_hashes.write(dataset, load(paths.PARAMS).entry(dataset))
     main_scores.restore(dataset)
@@ -230,7 +251,7 @@ def _restore_output(target: Target) -> bool:
         Recorder().restore(target)
     except InputError as error:
         advice = f"`dvc pull {_dvc_name(target)}` may bring it back"
-        log.warn(f"DVC has removed {target.folder}, and its cache lacks it: {advice} ({error})")
+        log.warn(f"DVC has removed {target.folder}, and its cache lacks it: {advice} ({one_line(error)})")
     has_output = paths.manifest(target.folder).is_file()
     if has_output and STAGES[target.stage].per == "sequence":  # DVC does not cache this list
         clip_table.write(target.dataset)

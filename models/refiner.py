@@ -81,7 +81,7 @@ class Refiner(FrameGenerator):
         """They are saved with the weights."""
         self.arguments |= {"classes": classes, "distances": self.distances, "tracked_channels": tracked_channels}
         self.arguments |= {"static_background": static_background, "grey": grey, "each_alone": each_alone}
-        self.arguments |= {"reference": True} if reference else {}  # so that earlier releases load plain refiners
+        self.arguments |= {"reference": reference}
         self.static_background, self.takes_reference = static_background, reference
         self.multiple = PATCH * 2**downsamplings
         if classes:

@@ -28,6 +28,8 @@ DVC_YAML = Path("dvc.yaml")
 DVC_LOCK = Path("dvc.lock")
 TABLES_DVC_YAML = Path("tables/dvc.yaml")
 DATA = Path("data")
+OLDER_IMPORTS = DATA / "older_imports.txt"
+"""See `tracked_imports` in runtime/user_code.py."""
 REPORTS = Path("reports")
 LAST_PREVIEW = "preview.last.png"
 """In the folder `media` of a report. The name has no step, so that `dvc plots diff` can pair two trainings."""
@@ -113,6 +115,11 @@ def file_hashes(dataset: str) -> Path:
 def main_scores(dataset: str) -> Path:
     """Returns the file that `dvc metrics show` lists."""
     return Path("metrics", f"{dataset}.json")
+
+
+def plotted_preview(dataset: str) -> Path:
+    """Returns the copy of the report's last preview for `dvc plots`. A plot cannot lie inside another output."""
+    return REPORTS / f"{dataset}.preview.png"
 
 
 def own_labels(dataset: str) -> Path:

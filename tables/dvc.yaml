@@ -3,8 +3,6 @@
 #
 # `scan` notes raw files, edited code and versions. A stage that they do not affect finds its results in the store.
 #
-# `deps` lists only direct inputs. The parameters `manifests.*` track the others.
-#
 # DVC deletes the outputs of a stage before it runs the stage. `persist: true` keeps trained networks if it then fails.
 
 vars:
@@ -16,7 +14,14 @@ stages:
       wdir: ..
       cmd: python -m flows.stage methods --dataset ${key}
       deps:
+      - data/${key}/clips/manifest.csv
       - data/${key}/dataset/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/extra_maps/manifest.csv
+      - data/${key}/instances/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
       params:
       - machine.device
       - train
@@ -31,14 +36,6 @@ stages:
         - methods
         - edited_code
         - versions.methods
-        - manifests.clips
-        - manifests.optical_flow
-        - manifests.segmentation
-        - manifests.instances
-        - manifests.pose
-        - manifests.edges
-        - manifests.extra_maps
-        - manifests.methods
       outs:
       - data/${key}/methods:
           persist: true
@@ -48,7 +45,17 @@ stages:
       wdir: ..
       cmd: python -m flows.stage tables --dataset ${key}
       deps:
+      - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
+      - data/${key}.files.csv
+      - data/${key}/clips/manifest.csv
+      - data/${key}/dataset/manifest.csv
+      - data/${key}/edges/manifest.csv
+      - data/${key}/extra_maps/manifest.csv
+      - data/${key}/instances/manifest.csv
       - data/${key}/methods/manifest.csv
+      - data/${key}/optical_flow/manifest.csv
+      - data/${key}/pose/manifest.csv
+      - data/${key}/segmentation/manifest.csv
       params:
       - machine.device
       - machine.threads
@@ -58,20 +65,10 @@ stages:
       - datasets.${key}.evaluate
       - datasets.${key}.tables
       - datasets.${key}.report
+      - datasets.${key}.source
       - data/${key}.hashes.yaml:
         - tables
         - edited_code
         - versions.tables
-        - manifests.clips
-        - manifests.optical_flow
-        - manifests.dataset
-        - manifests.segmentation
-        - manifests.instances
-        - manifests.pose
-        - manifests.edges
-        - manifests.extra_maps
-        - manifests.tables
-      - data/${item.segmentation.weights_from}.hashes.yaml:
-        - manifests.segmentation_model
       outs:
       - reports/${key}.tables

@@ -485,6 +485,8 @@ def in_order(stages: Iterable[str]) -> list[str]:
         if (name := todo.pop()) not in needs:
             needs[name] = STAGES[name].reads()
             todo += needs[name]
+    if {"methods", "train"} <= needs.keys():  # the tables take that model
+        needs["methods"] = [*needs["methods"], "train"]
     return list(TopologicalSorter(needs).static_order())
 
 

@@ -10,7 +10,14 @@ from xdist.scheduler import LoadScopeScheduling
 TESTS = Path(__file__).parent
 PARTS = {
     "flows": ("flows",),
-    "dvc": ("test_journey.py", "test_teams.py", "test_sync.py", "test_tutorial.py", "test_get_dataset.py"),
+    "dvc": (
+        "test_histories.py",
+        "test_journey.py",
+        "test_teams.py",
+        "test_sync.py",
+        "test_tutorial.py",
+        "test_get_dataset.py",
+    ),
     "gpu": ("test_gpu_path.py",),
     "apps": ("vid2vid_apps",),
     "releases": ("test_releases.py", "test_install.py", "test_docker.py"),

@@ -25,7 +25,8 @@ def add_dataset(name: str) -> None:
     one_second = round(video.Video(weights.path_of(demo.video)).frames_per_second)
     demos.write_footage(replace(demo, frames=demo.frames[-one_second:]), footage)
     main(f"new {footage} --name {name} --task {name} --quick --resolution low".split())
-    edit_params.edit(lambda text: edit_params.put_nested(text, ["datasets", name], "optical_flow", OPTICAL_FLOW))
+    with edit_params.editing() as content:
+        edit_params.put(content, ["datasets", name, "optical_flow"], OPTICAL_FLOW)
 
 
 def check_clip(name: str, clip: str) -> None:

@@ -54,7 +54,8 @@ def write_frames(sequence: str) -> None:
         folder = Path("raw", kind, sequence)
         folder.mkdir(parents=True, exist_ok=True)
         for t in range(8):
-            image = np.full((24, 32, 3), 3 + 10 * t, np.uint8) if kind == "frames" else np.full((24, 32), 3, np.uint8)
+            level = len(sequence) + 10 * t  # or the sequences would be copies
+            image = np.full((24, 32, 3), level, np.uint8) if kind == "frames" else np.full((24, 32), 3, np.uint8)
             Image.fromarray(image).save(folder / f"{t:03d}.png")
 
 
@@ -114,7 +115,7 @@ def test_a_missing_gpu_is_found_before_any_work(frames, capsys):
         ("{min_pixels: 4}", "{options: {a: 0,5, b: 1,5}}", r"line \d+ has 0,5: write numbers without a comma"),
         ("  decay_from: 0.5", "  decay_from: 0,5", "decay_from is '0,5': write numbers without a comma"),
         ("  compile: false", "  compile: off", "compile is 'off': YAML reads this as text: write false"),
-        ("    pose: {}", "    pose:", "datasets.smoke.pose is None: write {} to keep the defaults"),
+        ("    pose: {}", "    pose: {options: }", "datasets.smoke.pose.options is None: write {} to keep the defaults"),
         ("  stride: null", "  stride: None", "stride is 'None': YAML reads this as text: write null"),
         ("  backend: components", "  backend: None", "instances: backend is None, which YAML reads as text"),
         ("  vgg_weights: null", "  vgg_weights: ${HOME}/vgg.pth", "vgg.pth, but variables are not expanded"),

@@ -46,9 +46,19 @@ def test_networks_and_losses_are_those_of_the_paper(name, size, strides, scales,
         "paper",
         name in ("cityscapes", "apolloscape"),
     )
+    assert (train.discriminators_see, train.generator.flow_from_maps) == ("maps_and_frames", False)
+    assert train.weights.image_gan == 1
     # The reference has two modes: --no_first_img, and --use_single_G.
     mode = train.start_from_nothing, train.weights.mask, entry.synthesize.first_frame
     assert mode == ((1, 1, "itself") if name == "dance" else (0, 0, "image_generator"))
+
+
+def test_an_entry_that_names_nothing_gets_the_corrected_defaults():
+    e = CATALOG.entry("videos")
+    assert (e.clips.video_format, e.clips.max_repeated, e.segmentation_model.architecture) == (2, 0.8, "fine_dinov2")
+    assert e.instances.match_synonyms and e.pose.track_hands and e.pose.skip_confirmed and e.tables.from_train
+    assert e.segmentation_model.join_kinds and e.train.augmentation.whole_things and e.train.generator.flow_from_maps
+    assert (e.train.initial_channels, e.train.discriminators_see) == ("by_name", "features")
 
 
 def test_the_face_discriminator_for_dancers_has_the_weights_of_the_reference():

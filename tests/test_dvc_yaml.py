@@ -10,15 +10,14 @@ import pandas as pd
 import pytest
 from ruamel.yaml import YAML
 
+from flows import stage as stage_command
 from pipeline import params, paths
 from pipeline.engine import main_scores
 from pipeline.engine.checks import preflight
 from pipeline.engine.stages import STAGES
-from pipeline.io import dvc_lock
 from pipeline.params import yaml_file
 from pipeline.params.metrics import METRICS
 from pipeline.project import create, new_dataset, stage_files
-from pipeline.runtime.graphs import reachable
 from pipeline.training.diagnostics import TEST_LOSS
 from tests.conftest import REPOSITORY
 from tests.support.stored_projects import RANKS
@@ -39,17 +38,12 @@ def test_the_files_in_git_are_current(file):
 
 
 def watched(stage):
-    """Returns the files and the parameters that DVC watches. A manifest counts as a file, even if it is a parameter."""
+    """Returns the files and the parameters that DVC watches."""
     fields = stage["do"]
     files, names = set(fields.get("deps", [])), set()
     for entry in fields.get("params", []):
         ((file, tracked),) = entry.items() if isinstance(entry, dict) else [("", [entry])]
-        for name in tracked:
-            if name.startswith("manifests."):
-                owner = file.removeprefix("data/").removesuffix(".hashes.yaml")
-                files.add(dvc_lock.listing(owner, name.removeprefix("manifests.")).as_posix())
-            else:
-                names.add(f"{file}:{name}".lstrip(":"))
+        names |= {f"{file}:{name}".lstrip(":") for name in tracked}
     return files, names
 
 
@@ -59,7 +53,7 @@ def outputs(stage):
 
 
 @pytest.mark.parametrize("file", [paths.DVC_YAML, paths.TABLES_DVC_YAML], ids=str)
-def test_dvc_watches_all_that_it_did_when_all_inputs_were_dependencies(file, project):
+def test_dvc_watches_all_that_it_did_in_an_earlier_release(file, project):
     create.create_if_missing()
     texts = (RANKS.folder / file).read_text(), stage_files.text(file, in_checkout=False)
     old, new = (YAML(typ="safe").load(text)["stages"] for text in texts)
@@ -68,25 +62,16 @@ def test_dvc_watches_all_that_it_did_when_all_inputs_were_dependencies(file, pro
     preprocessing += ["edges", "quality_page", "dataset"]
     for name in old.keys() - {"scan"}:
         (old_files, old_names), (files, names) = watched(old[name]), watched(new[name])
-        assert files == old_files | {dvc_lock.listing(KEY, name).as_posix()}
-        assert outputs(new[name]) == outputs(old[name])
+        if name in ("evaluate", "tables"):  # they tell which test it is
+            old_files |= {f"data/{KEY}.files.csv", *[f"data/{KEY}/train/manifest.csv"] * (name == "evaluate")}
+            old_names |= {f"datasets.{KEY}.source"}
+        assert files == old_files
+        assert outputs(new[name]) - {f"reports/{KEY}.preview.png"} == outputs(old[name])
         if f"datasets.{KEY}" in old_names:  # the whole entry, including `train`
             old_names ^= {f"datasets.{KEY}", *(f"datasets.{KEY}.{section}" for section in preprocessing)}
             if name.startswith("quality"):
                 old_names |= {f"data/{KEY}.hashes.yaml:{section}" for section in ("extra_maps", "captions")}
         assert names == old_names
-
-
-def test_the_graph_is_small_and_each_stage_still_follows_all_that_it_reads():
-    producers = {dvc_lock.listing(KEY, name).as_posix(): name for name in MAIN}
-    owner = "${item.segmentation.weights_from}"
-    arrows = {
-        name: [producers[file.replace(owner, KEY)] for file in stage["do"].get("deps", [])]
-        for name, stage in MAIN.items()
-    }
-    assert sum(map(len, arrows.values())) <= 32
-    for name in MAIN.keys() - {"scan"}:
-        assert {"scan", *STAGES[name].reads()} <= set(reachable([name], arrows.get))
 
 
 def test_the_checkout_has_the_inputs_of_a_project_and_watches_code_and_versions():
@@ -103,10 +88,12 @@ def test_an_older_project_gets_the_stages_and_metrics_of_a_new_one(project):
     assert paths.DVC_YAML.read_text() == stage_files.text(paths.DVC_YAML, in_checkout=False)
 
 
-def test_a_new_dataset_gets_an_artifact_and_a_preview_and_the_entries_of_the_user_stay(project):
+def test_a_new_dataset_gets_an_artifact_and_an_old_preview_goes_and_the_entries_of_the_user_stay(project):
     create.create_if_missing()
-    own = "artifacts:\n  other: {path: other.pt}\nplots:\n- own.csv\n# mine\n- other.csv:\n    y: loss"
+    own = "artifacts:\n  other: {path: other.pt}\nplots:\n- own.csv\n# mine\n- other.csv:\n    y: loss\n"
+    own += "- reports/mine/media/preview.last.png\n"
     paths.DVC_YAML.write_text(paths.DVC_YAML.read_text() + own)
+    stage_files.write()
     new_dataset.add(
         "mine",
         yaml_file.read(REPOSITORY / paths.PARAMS)["datasets"]["smoke"] | {"segmentation": {"weights_from": "mine"}},
@@ -114,7 +101,19 @@ def test_a_new_dataset_gets_an_artifact_and_a_preview_and_the_entries_of_the_use
     written = yaml_file.read(paths.DVC_YAML)
     model = {"path": "data/mine/train/networks", "type": "model"}
     assert written["artifacts"] == {"mine": model, "other": {"path": "other.pt"}}
-    assert written["plots"] == ["own.csv", {"other.csv": {"y": "loss"}}, "reports/mine/media/preview.last.png"]
+    assert written["plots"] == ["own.csv", {"other.csv": {"y": "loss"}}]
+    assert MAIN["report"]["do"]["plots"] == [f"reports/{KEY}.preview.png"]
+
+
+def test_the_scores_of_a_renamed_dataset_are_removed_and_a_file_of_the_user_stays(project):
+    shutil.copy(REPOSITORY / paths.PARAMS, project)
+    paths.main_scores("old").parent.mkdir()
+    paths.main_scores("old").write_text('{"psnr": 20, "miou": 0.5}')
+    paths.DATA.mkdir(exist_ok=True)
+    paths.files_table("old").touch()
+    paths.main_scores("own").write_text('{"psnr": 20}')
+    assert stage_command.run_command("scan", "smoke") == 0
+    assert [*paths.main_scores("own").parent.iterdir()] == [paths.main_scores("own")]
 
 
 def test_the_main_scores_of_cityscapes_fit_a_terminal(project):
@@ -129,7 +128,7 @@ def test_the_main_scores_of_cityscapes_fit_a_terminal(project):
             main_scores.update(dataset, stage)
             shutil.rmtree(paths.stage(dataset, stage))  # as in a clone that has not pulled it
     header, row = subprocess.check_output([sys.executable, "-m", "dvc", "metrics", "show"], text=True).splitlines()
-    assert {"psnr", "video_fid", "miou"} < set(header.split()) and len(header) <= 120
+    assert {"psnr", "video_fid", "segIoU"} < set(header.split()) and len(header) <= 120
     assert row.startswith("metrics/cityscapes.json") and "0.81235" in row
 
 

@@ -72,12 +72,12 @@ NAMES = st.sampled_from(["take.mp4", "manifest.csv", "metrics.json", "index.html
 SINGLE_FILES = [file("fresh") for file in (paths.files_table, paths.clip_list, paths.file_hashes, paths.main_scores)]
 PLACES = st.builds(Path, FOLDERS, NAMES) | st.sampled_from([*SINGLE_FILES, Path("grid.gif"), Path("out.mp4")])
 WRITING_COMMANDS = [
+    "export typed exported",
     "scan typed",
     "run typed --stage dataset",
     "new footage/streets --like typed --name fresh",
     "run fresh --stage clips",
     "update",
-    "export typed exported",
     f"synthesize --model exported --video {VIDEO} --out out.mp4",
     "grid out.mp4 --columns 1 --out grid.gif",
     "store prune --unfinished",
@@ -92,9 +92,10 @@ def test_foreign_files_anywhere_survive_all_commands(pulled, tmp_path_factory, m
     """A command that refuses must name a foreign file, and must work once the named files are moved away."""
     monkeypatch.setenv("PREFECT_API_URL", "")
     with chdir(shutil.copytree(pulled, tmp_path_factory.mktemp("example") / "project")):
-        change(clips={"width": 48}, edges={"backend": "canny"})
         foreign = {put(place): place.read_bytes() for place in places if not place.exists()}
         for command in WRITING_COMMANDS:
+            if command == "scan typed":  # from here on, the model is out of date
+                change(clips={"width": 48, "keep_older": False}, edges={"backend": "canny"})
             while True:
                 refusal = vid2vid(command)
                 assert {file: file.read_bytes() for file in foreign} == foreign, command
@@ -200,7 +201,7 @@ def test_a_frozen_stage_keeps_its_model_and_update_keeps_what_was_added(in_proje
     command = "      cmd: vid2vid stage train --dataset ${key}\n"
     paths.DVC_YAML.write_text(paths.DVC_YAML.read_text().replace(command, f"{command}      frozen: true\n"))
     sh(Path(), "dvc stage add -q -n upload -d exported 'echo done'")
-    paths.DVC_YAML.write_text(paths.DVC_YAML.read_text().replace("plots:\n-", "plots:\n- mine.csv  # by hand\n-"))
+    paths.DVC_YAML.write_text(paths.DVC_YAML.read_text() + "plots:\n- mine.csv  # by hand\n")
     stages, model = yaml_file.read(paths.DVC_YAML), MODEL.read_bytes()
     locked = yaml_file.read(paths.DVC_LOCK)["stages"]["train@typed"]
     change(train={"learning_rate": 0.0001})

@@ -9,15 +9,12 @@ import shutil
 import signal
 import subprocess
 import time
-from contextlib import chdir
 from pathlib import Path
 
 import pytest
 import torch
 
 import vid2vid
-from flows.dvc_records import Recorder
-from pipeline.engine.targets import Target
 from pipeline.params import yaml_file
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.clone import Clone
@@ -90,15 +87,6 @@ def test_a_new_test_clip_is_the_only_clip_that_is_computed(project):
     assert [counts(printed, stage) for stage in ("clips", "segmentation", "optical_flow", "instances")] == [(1, 3)] * 4
     assert [counts(printed, stage) for stage in ("segmentation_model", "train")] == [(0, 1)] * 2
     assert counts(printed, "synthesize") == (1, 1)
-
-
-def test_dvc_repro_locks_inputs_that_are_not_dependencies(project):
-    change_params(project.root / "params.yaml", {"datasets": {"smoke": {"synthesize": {"crf": 30}}}})
-    manifest = str(project.root / "data/smoke/clips/manifest.csv")
-    with chdir(project.root), Recorder().claiming(Target("clips", "smoke"), written=[manifest]):
-        printed = project.run("dvc", "repro", "-s", "synthesize@smoke", succeeds=False)
-    assert "data/smoke/clips/manifest.csv is busy" in printed
-    assert (project.root / "data/smoke/synthesize/manifest.csv").is_file()
 
 
 def test_a_run_changes_no_file_that_git_tracks(finished):

@@ -87,7 +87,8 @@ def test_one_more_test_clip_scores_one_clip_and_workers_give_the_same_scores(mon
     store_admin.prune()
     change(source={"test_clips": 2})
     scores, second = evaluated()
-    assert scores["test"]["clips"] == 2 and len(second.items() - first.items()) == 2  # its scores and label counts
+    assert scores["test"]["clips"] == 2
+    assert len(second.items() - first.items()) == 3  # its scores, label counts and thumbnails
 
     for key in [*stage_outputs.keys_in(paths.stage("smoke", "evaluate")), *(file.parent.name for file in second)]:
         Store(paths.store()).remove(key)
@@ -100,7 +101,7 @@ def test_one_more_test_clip_scores_one_clip_and_workers_give_the_same_scores(mon
 def test_methods_train_on_all_devices_and_the_tables_follow_them():
     change(
         train={"earlier_phases": [], "steps": 1, "batch_size": 2},
-        tables={"methods": ["vid2vid", "pix2pix_hd"]},
+        tables={"methods": ["vid2vid", "pix2pix_hd"], "from_train": False},
         evaluate={"pairs": 1},
     )
     run("smoke", *in_order(["tables"]))

@@ -156,7 +156,9 @@ def test_a_comparison_and_a_card_show_text_as_it_is(in_project):
     cells = pd.read_csv("page/comparison.csv", index_col=0)["base"]
     assert (cells["notes.formula"], cells["notes.quoted"]) == ("'=1+1", 'say "a"')
     page = html.unescape(Path("page/index.html").read_text())
-    assert '<td>say "a"</td>' in page and "The test clips differ" in page and "<span>4.500</span>" in page
+    assert (
+        '<td>say "a"</td>' in page and "The test clips or their frames differ" in page and "<span>4.500</span>" in page
+    )
     assert not Path("page/.gitignore").exists()
 
     main(["export", "base", "model"])

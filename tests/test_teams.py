@@ -47,6 +47,14 @@ def clone(first: Path, folder: Path, links: str) -> Path:
     return folder / "second"
 
 
+def test_repro_names_the_input_that_it_has_not_pulled(first, tmp_path):
+    sh(tmp_path, f"git clone -q {first} second")
+    change_params(tmp_path / "second/params.yaml", {"datasets": {"m": {"train": {"steps": 3}}}})
+    remote = f"dvc remote modify --local lab url {first.parent}/remote"
+    printed = sh(tmp_path / "second", remote, "! dvc repro --pull --allow-missing train@m")
+    assert "dvc pull" in printed and "Traceback" not in printed
+
+
 def test_a_linked_cache_can_be_cleaned(first, tmp_path):
     second = clone(first, tmp_path, "symlink")
     weights = second / "data/m/train/networks/generator.safetensors"

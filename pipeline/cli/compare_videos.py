@@ -1,5 +1,6 @@
 """The commands that score videos, show them side by side, and ask people about them."""
 
+from argparse import ArgumentParser
 from pathlib import Path
 
 from pipeline.cli.command import Commands, add_command
@@ -27,8 +28,9 @@ def _add_compare(commands: Commands) -> None:
     )
     compare.add_argument("--out", type=Path, metavar="FOLDER", help="default: reports/NAME.compare")
     compare.add_argument(
-        "--given-frames", type=int, metavar="N", help="skip the first N frames for all; default: those that a model got"
+        "--given-frames", type=int, metavar="N", help="skip the first N frames for all; default: given and copied ones"
     )
+    _add_common_frames(compare)
     compare.add_argument("--baselines", action="store_true", help="add the trivial methods of the report")
     pairing = compare.add_argument_group("pairing", "As for `score`, but for one method. Repeat an option for others.")
     for flag, value, help_text in (
@@ -37,6 +39,12 @@ def _add_compare(commands: Commands) -> None:
         ("--fit", "FIT", "how its frames got their shape: squeeze (default), crop, middle or corner"),
     ):
         pairing.add_argument(flag, action="append", default=[], metavar=f"LABEL={value}", help=help_text)
+
+
+def _add_common_frames(command: ArgumentParser) -> None:
+    command.add_argument(
+        "--common-frames", action="store_true", help="accept short or missing videos, and score only what all have"
+    )
 
 
 def _add_score(commands: Commands) -> None:
@@ -61,8 +69,9 @@ def _add_score(commands: Commands) -> None:
         "--unpaired", action="store_true", help="compare two sets, whatever their names; for fvd and --fid"
     )
     score.add_argument(
-        "--given-frames", type=int, metavar="N", help="leave out the first N frames, which the model has only copied"
+        "--given-frames", type=int, metavar="N", help="leave out the first N frames; default: copied real frames"
     )
+    _add_common_frames(score)
     pairing = score.add_argument_group("pairing", "`score` stops if frames fit clearly better in another way.")
     pairing.add_argument(
         "--pair-by", metavar="RULE", help="number, time, length, name, or a step: 2 = every second real frame"

@@ -1,12 +1,29 @@
 """The commands that add a dataset, check it and run its stages."""
 
+import argparse
 from pathlib import Path
+from typing import Any
 
 from pipeline import paths
 from pipeline.cli.command import Commands, add_command, add_device_option, add_page_options
 from pipeline.cli.new import add_new
 
 TITLE = "Run the pipeline"
+
+
+class _OnlyOnce(argparse.Action):
+    """For --stage: somebody who names two stages expects both to run."""
+
+    def __call__(
+        self,
+        parser: argparse.ArgumentParser,
+        namespace: argparse.Namespace,
+        values: Any,
+        option_string: str | None = None,
+    ) -> None:
+        if getattr(namespace, self.dest) is not None:
+            raise argparse.ArgumentError(self, "name only the last stage; those that it depends on run before it")
+        setattr(namespace, self.dest, values)
 
 
 def add_commands(commands: Commands) -> None:
@@ -31,7 +48,9 @@ def _add_run(commands: Commands) -> None:
         "--trial", action="store_true", help="only rehearse the run on a few clips: find faults, time, memory and disk"
     )
     run.add_argument(
-        "--stage", help="the last stage to run, such as train or tables; default: all stages up to the report"
+        "--stage",
+        action=_OnlyOnce,
+        help="the last stage to run, such as train or tables; default: all stages up to the report",
     )
     run.add_argument("--recompute", metavar="STAGE", help="recompute this stage and the later ones; it deletes nothing")
     run.add_argument(

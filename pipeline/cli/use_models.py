@@ -40,7 +40,9 @@ def _add_synthesize(commands: Commands) -> None:
         "--maps", type=Path, help="a map that `play` has saved, or a folder of maps: see docs/reference/command-line.md"
     )
     video.add_argument("--palette", default="", help=f"for --maps: {PALETTE_HELP}")
-    video.add_argument("--scale-maps", action="store_true", help="scale --maps to the model's training resolution")
+    video.add_argument(
+        "--scale-maps", action="store_true", help="scale and crop --maps to exactly the training resolution"
+    )
     video.add_argument(
         "--stills", action="store_true", help="the --maps are unrelated: write one image for each to the folder --out"
     )

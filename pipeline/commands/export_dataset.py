@@ -4,8 +4,9 @@ from dataclasses import replace
 from pathlib import Path
 
 from pipeline import params, paths
+from pipeline.engine.checkpoints import model_status
 from pipeline.errors import InputError
-from pipeline.io import captions, outputs
+from pipeline.io import outputs
 from pipeline.params.file import Params, load
 from pipeline.params.model_types import require_ability
 from pipeline.preprocessing.dataset.export import diffusion, exact, flat_controls, nvidia
@@ -55,7 +56,7 @@ def run(
         outputs.require_new_folder("FOLDER", folder)  # it may have been made since
     print(*lines, sep="\n")
     if not is_fetched:
-        _print_advice(dataset, all_params.entry(dataset), finished.folder, clips)
+        _print_advice(dataset, all_params.entry(dataset), clips)
 
 
 def _check_options(
@@ -72,9 +73,8 @@ def _check_options(
 def _open_in_project(dataset: str, all_params: Params) -> FinishedDataset:
     all_params.require(dataset)
     require_ability(all_params.entry(dataset).model_type, "export_maps", dataset)
-    finished = FinishedDataset(paths.DATA / dataset)
-    finished.warn_if_other_version()
-    return finished
+    model_status.require_current(dataset, "dataset")
+    return FinishedDataset(paths.DATA / dataset)
 
 
 def _select_clips(
@@ -92,11 +92,8 @@ def _select_clips(
     return clips
 
 
-def _print_advice(dataset: str, entry: params.Entry, folder: Path, clips: list[ExportClip]) -> None:
-    """Warns if the dataset in `folder` is older than its settings, and suggests the next commands."""
-    command = f"vid2vid run {dataset} --stage dataset"
-    if captions.is_outdated(folder, entry.captions):
-        print(f"warning: the section captions has changed, but the export has the old ones: run `{command}` first.")
+def _print_advice(dataset: str, entry: params.Entry, clips: list[ExportClip]) -> None:
+    """Suggests the next commands."""
     test = next((clip.name for clip in clips if clip.row["split"] == "test"), None)
     if test and not entry.application:
         print(f"To compare another method, save its video of each test clip like RESULTS/{test}.mp4, then run:")

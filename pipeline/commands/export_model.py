@@ -11,7 +11,7 @@ from pipeline.commands import export_code, model_card, pretrained
 from pipeline.engine.checkpoints import model_status, named_models
 from pipeline.errors import InputError
 from pipeline.inference import provenance
-from pipeline.inference.folder import CARD, REFERENCES, ModelFolder
+from pipeline.inference.folder import CARD, REFERENCES, ModelFolder, project_datasets
 from pipeline.inference.generator import is_custom
 from pipeline.io import outputs
 from pipeline.params.file import load
@@ -24,11 +24,15 @@ from pipeline.web.play.model import TrainedModel, parse_size
 def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str | None = None) -> None:
     """Copies a trained model to a folder, with a model card. With `onnx`, converts it and adds a web page."""
     if onnx:
+        if model in project_datasets(required=False):
+            model_status.require_current(model, "train")
         return _export_onnx(model, folder, size, licence)
     if size:
         raise InputError("--size needs --onnx")
     source = named_models.find_model(model)
     _require_no_excluded_references(source)
+    if source.entry and not source.step:
+        model_status.require_current(source.name, "train")
     with pretrained.exporting(source, folder) as new:
         _copy_record(source, new)
         if source.generator_file and is_custom(new):
@@ -62,10 +66,8 @@ def _list_copies(own_files: Path) -> None:
 
 
 def _write_card(source: ModelFolder, folder: Path, licence: str | None) -> None:
-    """Says if the model is out of date, and leaves out the scores of another one."""
+    """Leaves out the scores of another model."""
     dataset, command = source.name, f"`vid2vid run {source.name}`"
-    if not source.step and (causes := model_status.why_outdated(dataset)):
-        notice(f"warning: this is not the model of the present settings, because {causes}: {command} trains that")
     if write_card := applications.load_hook(source.application(source.model_type()), "card"):
         return write_card(dataset, folder, licence)
     has_results = not source.step and model_status.has_own_results(dataset)

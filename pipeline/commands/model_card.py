@@ -15,6 +15,7 @@ from PIL import Image
 
 from models.refiner import RefinedGenerator
 from pipeline import paths
+from pipeline.evaluation.report.score_table import describe_left_out
 from pipeline.inference import examples, provenance
 from pipeline.inference.folder import CARD, CARD_PICTURE, ModelFolder
 from pipeline.inference.loading import open_folder
@@ -55,13 +56,13 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
     # These generated videos are made from real frames of the test clips, or from the people in them.
     takes_footage = model.generator.network.takes_reference or examples.footage_maps(dataset, kind)
     shows_test_clip = takes_footage or kind.shows_person or entry.synthesize.first_frame == "given"
-    included = included_names(dataset, "test")
+    metrics = paths.stage(dataset, "evaluate") / "metrics.json"
+    scores = json.loads(metrics.read_text()) if has_results and metrics.is_file() else {"vid2vid": {}, "test": {}}
+    included = set(included_names(dataset, "test")).difference(scores["test"].get("left_out", ()))
     tests = read_index(paths.stage(dataset, "dataset"), "test").to_dict("records") if has_results else []
     clip = None if shows_test_clip else next((row for row in tests if row["clip"] in included), None)
     if clip:
         Image.fromarray(_picture(dataset, clip["clip"], clip["start"], model)).save(folder / CARD_PICTURE, quality=90)
-    metrics = paths.stage(dataset, "evaluate") / "metrics.json"
-    scores = json.loads(metrics.read_text()) if has_results and metrics.is_file() else {"vid2vid": {}}
     seen = manifest.clips(paths.stage(dataset, "clips"), "train")
     width, height = model.full_size or example.size
     values = {
@@ -82,6 +83,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "extra_maps": [condition for condition in kind if isinstance(condition, ExtraMapCondition)],
         "metrics": [metric for metric in METRICS if scores["vid2vid"].get(metric.key) is not None],
         "scores": scores,
+        "tested_on": f"{scores['test'].get('footage', 'test footage')}.{describe_left_out(scores['test'])}",
         "record": provenance.summary(provenance.read(folder)),
         "photographs": model.photographs(),
         "shows_person": kind.shows_person,

@@ -33,6 +33,8 @@ class Need(StrEnum):
     """It counts in the key, so datasets do not share the result."""
     OWN_LABELS = "own_labels"
     """The folder that `vid2vid label` writes, or None."""
+    SPLIT_FACTS = "split_facts"
+    """The groups, and the test sequences that are unusable: see checks/split_leaks.py. They count in the key."""
     GENERATOR = "generator"
     """The section `train.generator`, for its file. That counts in the key through the stage's inputs."""
     MODELS = "models"

@@ -5,13 +5,10 @@ import logging
 
 from pipeline import params, paths
 from pipeline.engine.cache.stage_outputs import unusable_sequences
-from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import with_unit
-from pipeline.evaluation.report.score_table import as_lines, score_rows
-from pipeline.older_releases.projects import warn_of_older_blur
-from pipeline.params import metrics
+from pipeline.evaluation.report.score_table import ModelScores, as_lines
 from pipeline.params.file import Params
 from pipeline.preprocessing.dataset.page_address import is_quality_page_stale, quality_page_hint
 from pipeline.runtime import log
@@ -36,10 +33,9 @@ def show_result(targets: list[Target], all_params: Params) -> None:
         return
     if stage == "report":
         entry = all_params.entry(dataset)
-        _show_main_scores(dataset, is_custom=entry.train.generator.kind.runs_user_code)
+        _show_scores(dataset, is_custom=entry.train.generator.kind.runs_user_code)
         if entry.segmentation.backend and entry.train.generator.kind.can_be_played:
             log.say(f"To draw on the labels: vid2vid play {dataset}")
-        warn_of_older_blur(dataset, STAGES[stage].version)
     if (warnings := paths.warnings(target.folder)).is_file():
         log.say("Please check:")
         for line in warnings.read_text(encoding="utf-8").splitlines():
@@ -49,14 +45,10 @@ def show_result(targets: list[Target], all_params: Params) -> None:
     log.say(f"Open this page in a browser: {page.absolute().as_uri()}")
 
 
-def _show_main_scores(dataset: str, *, is_custom: bool) -> None:
-    """Prints the main scores of the model beside those of a baseline. A reference has two: warped and frozen."""
+def _show_scores(dataset: str, *, is_custom: bool) -> None:
+    """Prints the table and the result of the report."""
     file = paths.stage(dataset, "evaluate") / "metrics.json"
-    if not file.is_file():  # as after a `dvc pull` of the report alone
-        return
-    scores = json.loads(file.read_text())
-    methods = [*metrics.method_labels(scores, is_custom=is_custom).items()][: 2 + (metrics.WARPED_REFERENCE in scores)]
-    main = [metric for metric in metrics.METRICS if metric.is_main or metric.when == "if asked"]
-    title = f"Scores on {with_unit(scores['test']['frames'], 'test frame')} (arrows point to the better values):"
-    lines = as_lines([label for _, label in methods], score_rows([scores[key] for key, _ in methods], main))
-    log.say("\n".join(["", title, *lines, ""]))
+    if file.is_file():  # not after a `dvc pull` of the report alone
+        table = ModelScores.of(json.loads(file.read_text()), is_custom=is_custom)
+        legend = "* marks the best value. Arrows point to better ones; sharpness is best at 1."
+        log.say("\n".join(["", *as_lines(table.labels, table.rows), legend, table.result, ""]))

@@ -107,6 +107,9 @@ class JobKind(ABC):
         """Returns what gets no job because it is a copy, each with the name of its original."""
         return {}
 
+    def check_before_computing(self) -> None:  # noqa: B027
+        """Raises InputError for a mistake that must not stop a dataset whose results are stored."""
+
     def warnings(self) -> list[str]:
         return []
 

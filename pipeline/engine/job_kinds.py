@@ -7,6 +7,7 @@ from typing import Any
 
 from pipeline import params, paths, weights
 from pipeline.engine import extra_maps, page_notes
+from pipeline.engine.checks import split_leaks
 from pipeline.engine.declaration import ALL_MAPS, MAPS, Need, Stage
 from pipeline.engine.job_interface import Inputs, JobKind
 from pipeline.engine.needed_weights import weight_settings
@@ -198,7 +199,14 @@ class DatasetJob(JobKind):
         inputs = _select_keys({WHOLE, *_clips_and_splits(clips), *methods}, keys)
         if self.upstream.own_labels and Need.OWN_LABELS in self.stage.needs:
             inputs["own_labels"] = self.upstream.own_labels
+        if Need.SPLIT_FACTS in self.stage.needs:
+            facts = split_leaks.split_facts(self.dataset, self.entry.source, self.upstream)
+            if any(facts.values()):
+                inputs[Need.SPLIT_FACTS.value] = facts
         return {WHOLE: inputs}
+
+    def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
+        return self._shared_arguments | {Need.SPLIT_FACTS.value: inputs.get(Need.SPLIT_FACTS)}
 
     def add_files(self, output: Path) -> None:
         if self.stage.has_notes:

@@ -7,8 +7,8 @@ from typing import Any
 from pipeline import applications, params, weights
 from pipeline.engine.stages import STAGES, TRAININGS
 from pipeline.params.file import Params
-from pipeline.params.preprocessing import WITH_EFFICIENTNET
-from pipeline.params.training import TORCHVISION_MOBILENET
+from pipeline.params.preprocessing import HUB_EFFICIENTNET, WITH_EFFICIENTNET
+from pipeline.params.training import HUB_MOBILENET, TORCHVISION_MOBILENET
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips.sources import module_name
 from pipeline.runtime.source_code import read_constant
@@ -29,13 +29,14 @@ def names_of_weights(dataset: str, all_params: Params, stages: Collection[str] =
         name
         for section in section_names(stages, entry)
         for _, name in weight_settings(section, entry.section(section).model_dump())
+        if name not in (HUB_EFFICIENTNET, HUB_MOBILENET)  # every entry has these defaults, but not all use them
     ]
     names += _unnamed_weights(dataset, all_params, set(stages))
     return [name for name in dict.fromkeys(names) if name in weights.table() or hub.is_pinned(name)]
 
 
 def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iterator[str]:
-    """Yields the weights that a dataset uses without a setting that names them."""
+    """Yields the weights that a dataset uses by default, or without a setting that names them."""
     entry = all_params.entry(dataset)
     labelled_by = all_params.entry(entry.segmentation.weights_from)
     used = {cls for name in stages for cls in STAGES[name].settings.values()}
@@ -43,8 +44,8 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
         yield "resnet50.a1_in1k"
     train = entry.train
     has_perceptual = train.has_perceptual_network or (train.refiner and train.refiner_settings().has_perceptual_network)
-    if has_perceptual and not (train.vgg_weights or train.mobilenet_weights) and stages & TRAININGS:
-        yield TORCHVISION_MOBILENET
+    if has_perceptual and not train.vgg_weights and stages & TRAININGS:
+        yield train.mobilenet_weights or TORCHVISION_MOBILENET
     model = labelled_by.segmentation_model
     uses_model = params.SegmentationModel in used and backends.uses_segmentation_model(entry.segmentation)
     architecture = model.architecture if uses_model and not model.pretrained_weights else None
@@ -66,7 +67,7 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
     if params.Evaluate in used:
         patterns += [metric.weights for metric in entry.evaluate.asked_metrics()]
         if "pck" in entry.evaluate.metrics:
-            patterns += read_constant(backends.built_in_modules()[f"pose_{entry.evaluate.pck_backend}"], "WEIGHTS", ())
+            patterns += read_constant(backends.built_in_modules()["pose_detr_mediapipe"], "WEIGHTS", ())
     for pattern in patterns:
         yield from fnmatch.filter(weights.table(), pattern)
 

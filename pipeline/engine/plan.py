@@ -10,6 +10,7 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.context import StageContext
 from pipeline.engine import raw_scan
+from pipeline.engine.cache import older_clips
 from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.cache.training_keys import TrainingKeys, keys_for
 from pipeline.engine.checkpoints.model_records import ModelRecord
@@ -85,6 +86,8 @@ class StagePlan:
         self.inputs = self.kind.inputs()
         self.chosen = {name: keys.for_job(inputs).choose(inputs) for name, inputs in self.inputs.items()}
         """The inputs and the key of each job, by its name."""
+        if stage.per == "sequence" and keys.entry.clips.keep_older and upstream.sample is None:
+            self.chosen |= older_clips.kept_keys(keys, self.inputs, self.chosen, {*upstream.raw.values()})
         self.results = [self.kind.result(name, key) for name, key in self.chosen.items()]
         """Plans with equal results give the same output."""
 

@@ -123,7 +123,10 @@ def _plan_and_check(target: Target, store: Store, *, is_checked: bool) -> tuple[
     missing = [job for job in planned.jobs if not job.is_stored()]
     if missing or not planned.jobs:
         check()
-    notice_all([*planned.kind.warnings(), *causes.overruled_defaults(stage, target.dataset, all_params)])
+        planned.kind.check_before_computing()
+    if problems := [job.record.problem for job in missing if job.record and job.record.problem]:
+        raise InputError(problems[0])
+    notice_all(planned.kind.warnings())
     return planned, missing
 
 

@@ -1,6 +1,5 @@
 """The jobs that cut raw footage into clips."""
 
-from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
@@ -12,10 +11,14 @@ from pipeline.errors import InputError
 from pipeline.io import captions, manifest
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
-from pipeline.preprocessing.clips import filters, raw_files
+from pipeline.preprocessing.clips import filters, raw_files, splits
 from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
-from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
 from pipeline.runtime.hashing import key_of
+
+
+def footage_hash(inputs: Inputs) -> str:
+    """Returns a short hash of the raw files of a sequence."""
+    return key_of({"files": inputs["files"], "truth": inputs["truth"]})[:16]
 
 
 class SequenceJobs(JobKind):
@@ -30,21 +33,16 @@ class SequenceJobs(JobKind):
     def _duplicates(self) -> duplicates.Duplicates:
         source, hashes = self.entry.source, self.upstream.raw
         if self.upstream.sample is not None:  # it was drawn from the sequences that are used
-            return duplicates.Duplicates(self.upstream.sample, {}, are_left_out=False)
+            return duplicates.Duplicates(self.upstream.sample, {})
         return duplicates.find(self.dataset, source, find_sequences(source, sorted(hashes)), hashes)
 
     @cached_property
     def sequences(self) -> dict[str, SourceSequence]:
         sequence_checks.check_sequences(self._duplicates.used, self.dataset, self.all_params)
-        # Other clips do not get this parameter, so that they keep their cache keys.
-        video: SequenceParameters = {"portable_video": True} if self.entry.has_portable_video else {}
-        return {
-            sequence.name: replace(sequence, parameters=sequence.parameters | video)
-            for sequence in self._duplicates.used
-        }
+        return {sequence.name: sequence for sequence in self._duplicates.used}
 
     def copies(self) -> dict[str, str]:
-        return self._duplicates.originals if self._duplicates.are_left_out else {}
+        return self._duplicates.originals
 
     def inputs(self) -> dict[str, Inputs]:
         hashes = self.upstream.raw
@@ -78,31 +76,46 @@ class SequenceJobs(JobKind):
             for row in manifest.read_table(paths.clips_table(store.path(item_key))):
                 key = row.pop("key", "") or key_of({"item": item_key, "clip": row["clip"]})
                 rows.append({"clip": row["clip"], "key": key, "item_key": item_key, **row})
-        return rows
+        if all("motion" in row for row in rows):
+            return rows
+        # Stored clips of version 1 may lack the statistics, and all rows must have the same columns.
+        return [{name: value for name, value in row.items() if name not in params.STATISTICS} for row in rows]
 
     def apply_filters(self, rows: list[Row]) -> list[Row]:
+        if self.entry.clips.filters.limits() and isinstance(self.entry.source, params.Edit):
+            raise InputError("clips.filters cannot drop frames of an edit: remove it")
+        is_unmeasured = any("first_frame" in row and "motion" not in row for row in rows)  # placeholders have neither
+        if self.entry.clips.filters.limits() and is_unmeasured:
+            raise InputError(
+                f"clips.filters needs statistics, which the stored clips of {self.dataset} lack: remove it, or run "
+                f"`vid2vid run {self.dataset} --recompute clips`, which also repeats their maps and training"
+            )
         is_trial = self.upstream.sample is not None  # its few clips may all be outside the limits
         return rows if is_trial else filters.apply(rows, self.entry.clips.filters)
 
     def add_files(self, output: Path) -> None:
-        if self.entry.clips.statistics:
-            rows = manifest.clips(output)
-            filters.warn_of_upscaling(rows)
-            if not (self.entry.pose.backend or isinstance(self.entry.source, params.FaceForensics)):  # people may rest
-                filters.warn_of_still_tests(rows)
+        rows = manifest.clips(output)
+        filters.warn_of_upscaling(rows)
+        if not (self.entry.pose.backend or isinstance(self.entry.source, params.FaceForensics)):  # people may rest
+            filters.warn_of_still_tests(rows)
         if isinstance(source := self.entry.source, params.VideoFiles):
             videos = {name: sequence.files[0] for name, sequence in self.sequences.items()}
-            files = [*self.upstream.raw] if source.caption_tables else []
             root = raw_files.root(paths.raw(source.path))
             rates = {name: sequence.parameters.get("frames_per_second") for name, sequence in self.sequences.items()}
-            captions.write(output, root, videos=videos, files=files, rates=rates)
+            captions.write(output, root, videos=videos, files=[*self.upstream.raw], rates=rates)
             if not self.entry.captions.backend:
                 captions.warn_of_gaps(output)
 
+    def check_before_computing(self) -> None:
+        if isinstance(source := self.entry.source, params.VideoFiles | params.Frames) and source.test_groups:
+            files = sorted(self.upstream.raw)  # they include the groups that are left out
+            listed = [sequence.listed_as for sequence in find_sequences(source, files)]
+            if problem := splits.unknown_groups(source, [*listed, *files]):
+                raise InputError(f"{problem}: correct or remove the name")
+
     def warnings(self) -> list[str]:
         sequences = list(self.sequences.values())
-        leaks = split_leaks.copies(sequences, self.upstream.raw) if self.entry.has_maps else ()
         divided = split_leaks.divided_people(self.entry.source, sequences)
         no_training = sequence_checks.missing_split(sequences, self.dataset, ["training"])
         unforeseen = file_roles.warnings(self.entry.source, sequences, self.upstream.raw)
-        return list(filter(None, [*self._duplicates.notices(self.dataset), no_training, *leaks, *divided, *unforeseen]))
+        return list(filter(None, [*self._duplicates.notices(self.dataset), no_training, *divided, *unforeseen]))

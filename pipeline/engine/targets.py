@@ -7,7 +7,6 @@ from typing import NamedTuple
 from pipeline import params, paths
 from pipeline.engine.declaration import Stage
 from pipeline.engine.stages import STAGES
-from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params import yaml_file
 from pipeline.params.file import Params
 from pipeline.runtime.graphs import reachable
@@ -34,7 +33,7 @@ class Target(NamedTuple):
     def reads(self, all_params: Params) -> list["Target"]:
         """Returns the targets whose outputs it reads. The segmentation model may be that of another dataset."""
         stage, entry = STAGES[self.stage], all_params.entry(self.dataset)
-        names = [name for name in stage.reads() + stage.models(entry) if project_has_stage(name) or entry.has_set(name)]
+        names = stage.reads() + stage.models(entry)
         return [
             Target(name, entry.segmentation.weights_from if STAGES[name].is_shared else self.dataset) for name in names
         ]
@@ -55,7 +54,7 @@ def all_up_to(last: str) -> list[str]:
     DVC's commands fail at a stage that has never run, even if the dataset does not use it.
     """
     names = [*STAGES]
-    return [name for name in names[names.index(last) :: -1] if project_has_stage(name)]
+    return names[names.index(last) :: -1]
 
 
 def input_folders(stage: Stage, dataset: str, all_params: Params) -> dict[str, Path]:

@@ -18,6 +18,7 @@ from pipeline.context import ForClips, StageContext, one_by_one
 from pipeline.evaluation.map_scores import open_labels, true_labels
 from pipeline.evaluation.real_clips import ReadFrame, RealClip, Videos, real_clips
 from pipeline.evaluation.scoring import score
+from pipeline.evaluation.seen_footage import SplitFacts, fair_test
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resized
 from pipeline.io.split_table import read_index
@@ -37,15 +38,20 @@ def run(
     p: params.Evaluate,
     context: StageContext,
     scored_as: Callable[[RealClip], RealClip] = lambda clip: clip,
+    train: Path | None = None,
+    split_facts: SplitFacts | None = None,
 ) -> None:
     """Writes metrics.json. The paths are the folders of the stages.
 
     Only applications pass `scored_as`, to score other frames than the generator's.
     """
-    test = [scored_as(clip) for clip in real_clips(clips, optical_flow, dataset, synthesize)]
+    all_clips = real_clips(clips, optical_flow, dataset, synthesize)
+    unseen, about = fair_test(all_clips, clips, dataset, train, split_facts, context.for_clips)
+    test = [scored_as(clip) for clip in unseen]
     videos = open_videos(clips, segmentation, dataset, synthesize, context.for_clips)
     labels = true_labels(segmentation, segmentation_model, test[0].name)
     scores = score(videos, test, p, context.device, labels=labels, for_clips=context.for_clips)
+    scores["test"] |= about
     (context.out / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")
 
 

@@ -1,7 +1,6 @@
 """Scores how well a video follows its maps: labels, edges and poses are found again in its frames."""
 
 from collections.abc import Iterator
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -65,12 +64,11 @@ def pck(c: Comparison) -> Samples:
 
 
 def _keypoints(c: Comparison, video: ReadFrame) -> Iterator[Bodies]:
-    """Yields the people in each frame, as `evaluate.pck_backend` finds them."""
-    from pipeline.preprocessing.backends.pose import detr_mediapipe, mediapipe  # slow to import
+    """Yields the people in each frame."""
+    from pipeline.preprocessing.backends.pose import detr_mediapipe  # slow to import
 
     frames = map(video, range(len(c.clip.times)))
-    in_shot = mediapipe.in_shot if c.p.pck_backend == "mediapipe" else partial(detr_mediapipe.in_shot, device=c.device)
-    for people in in_shot(frames):
+    for people in detr_mediapipe.in_shot(frames, device=c.device):
         keypoints = np.array([person.keypoints for person in people], np.float32).reshape(-1, POINTS, 3)
         yield keypoints[:, list(COCO_BODY)]
 

@@ -170,8 +170,6 @@ def _score_details(metric: Metric, samples: int, clips: list[RealClip], p: param
         return {}
     sizes = sorted({"{}x{}".format(*clip.size) for clip in clips})
     record = {**metric.recorded, "size": format_names(sizes), "samples": samples}
-    if metric.key == "pck" and p.pck_backend == "detr_mediapipe":
-        record["network"] = f"DETR and {record['network']}"
     if samples < metric.enough:
         record["warning"] = (
             f"{metric.key} has only {samples} samples, but needs {metric.enough} to be reliable: use more footage"

@@ -16,6 +16,7 @@ The rest is gathered from params.yaml and the other stages.
 import json
 import shutil
 from collections.abc import Iterator
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from math import ceil
 from pathlib import Path
@@ -25,11 +26,15 @@ import numpy as np
 
 from pipeline import applications, params, paths, weights
 from pipeline.errors import InputError, as_input_error, did_you_mean
-from pipeline.io import manifest, outputs
+from pipeline.io import arrays, manifest, outputs
+from pipeline.io.images import read_size
+from pipeline.io.video import Video
 from pipeline.params.file import load
 from pipeline.params.model_types import Application, ModelType, application_of
 from pipeline.params.sources import cuts_out, has_real_person
 from pipeline.preprocessing import backends
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import VIDEOS, find_sequences
 from pipeline.preprocessing.conditions.condition import TrainingStatistics
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.conditions.preprocessing import CHANGED, FaceCrop, Preprocessing
@@ -164,10 +169,12 @@ class ModelFolder:
             "height": self.entry.clips.height,
             "search_height": 720 if cuts_out(source) else None,
         }
-        settings |= {"ignore_flashes": isinstance(source, params.Edit) and source.ignore_flashes}
         if footage_size := self.entry.synthesize.footage_size:
             settings["footage_size"] = footage_size
             settings["decoder_scales"] = isinstance(source, params.Videos) and source.single_pass
+        if self.entry.clips.crop and not cuts_out(source):
+            settings["crop"] = self.entry.clips.crop
+            settings["footage_size"] = footage_size or _footage_size(self.name, source)
         bars = isinstance(source, params.VideoFiles | params.Frames) and source.cut_bars
         return Preprocessing.model_validate(
             {**settings, "face_crop": crop, "stages": stages, "scene_threshold": threshold, "cut_bars": bars}
@@ -273,6 +280,22 @@ def find_networks(model: str | Path) -> Path:
         folder = paths.here_or_included(model)
     inside = paths.networks(folder)
     return inside if inside.is_dir() else folder
+
+
+def _footage_size(dataset: str, source: params.Source) -> list[int] | None:
+    """Returns the width and height, without bars, of the footage of the first training clip. None if it is absent."""
+    clips = paths.stage(dataset, "clips")
+    if isinstance(source, params.SampleStreet):
+        return [source.width, source.height]
+    with suppress(InputError, OSError, StopIteration):
+        row = next(iter(manifest.clips(clips, "train")))
+        if picture := arrays.reading(clips / row["clip"] / "frames.zip").attributes.get("crop", {}).get("picture"):
+            return list(picture[2:])
+        sequences = find_sequences(source, sorted(raw_files.read(paths.files_table(dataset))))
+        first = next(sequence.files[0] for sequence in sequences if sequence.name == row["sequence"])
+        file = raw_files.root(paths.raw(source.path)) / first
+        return list(Video(file).size if first.lower().endswith(VIDEOS) else read_size(file))
+    return None
 
 
 def _stored_settings(dataset: str, entry: params.Entry) -> params.Entry:

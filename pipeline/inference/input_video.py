@@ -35,7 +35,7 @@ def open_input(
 
     def read_scaled(start: int) -> Iterator[Values]:
         size, has_warned = None, False
-        for t, values in enumerate(read_values(frames, kind, options, start), start):
+        for t, values in enumerate(map(preprocessing.cropped, read_values(frames, kind, options, start)), start):
             size = size or _output_size(values.shape[1], values.shape[0], kind, preprocessing, scale)
             fitted = fit_input(values, kind, *size, bicubic=options.get("bicubic", False))
             has_warned = has_warned or kind.warn_if_clipped(fitted, t)
@@ -90,8 +90,16 @@ def fit_input(values: Values, kind: ExtraMapCondition, width: int, height: int, 
         values = cv2.cvtColor(values, cv2.COLOR_RGB2GRAY)
     elif (values.shape[2], kind.channels) == (1, 3):
         values = values.repeat(3, axis=2)
-    if values.dtype.name != kind.dtype:
+    if {values.dtype.kind, np.dtype(kind.dtype).kind} == {"f"}:  # another precision, but the same unit
+        values = values.astype(np.float32)
+    elif values.dtype.name != kind.dtype:
         white = 1 if values.dtype.kind == "f" else np.iinfo(values.dtype).max
+        is_picture = kind.dtype == "uint8" or (kind.low == 0 and kind.high in (1, 65535))
+        if values.dtype != np.uint8 and (not is_picture or np.nanmedian(values) > white):
+            raise InputError(
+                f"the input has {values.dtype} of an unknown unit, but the model has learned from {kind.dtype} "
+                f"from {kind.low:g} to {kind.high:g}: convert it to that type and unit"
+            )
         notice(
             f"warning: the input has {values.dtype}, but the model has learned from {kind.dtype}, "
             f"so 0 to {white} is taken as {kind.low:g} to {kind.high:g}: if that is wrong, give the original file"

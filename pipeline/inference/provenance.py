@@ -1,7 +1,7 @@
 """The record of what made a model: made_by.json beside its weights. engine/checkpoints/model_records.py writes it."""
 
 import json
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +15,24 @@ OWN_FILES = "own_files"
 UNKNOWN = "unknown"
 NON_FINITE = "$float"
 """JSON has no infinity or NaN, so such an option is stored as {"$float": "Infinity"}."""
+
+Spans = dict[str, Sequence[float]]
+"""The start of a raw file's sha256 -> the first and last second of it that are used. An image has 0 and 1."""
+
+
+def join_spans(parts: Iterable[Spans]) -> Spans:
+    joined: Spans = {}
+    for part in parts:
+        for file, span in part.items():
+            ends = [*span, *joined.get(file, ())]
+            joined[file] = min(ends), max(ends)
+    return joined
+
+
+def trained_on(weights: Path) -> Spans:
+    """Returns the training files of a model and of its initial weights. Takes its folder, or a file in that."""
+    record = read(weights if weights.is_dir() else weights.parent)
+    return join_spans(record.get(name, {}) for name in ("training_files", "initial_files"))
 
 
 def read(networks: Path) -> dict[str, Any]:

@@ -105,7 +105,12 @@ class ScaledVideo:
     def _scaled(self, start: int) -> Iterator[Picture]:
         video, size = self._frames, None
         frames: Iterator[Picture]
-        if isinstance(video, Video) and self._preprocessing.decoder_scales and not self._crop:
+        if (
+            isinstance(video, Video)
+            and self._preprocessing.decoder_scales
+            and not self._crop
+            and not self._preprocessing.crop
+        ):
             size = self._size_for(*video.size)
             covering = covering_size(Box(0, 0, *video.size), *size)
             convert = partial(video.display.rgb, size=covering if covering[0] < video.width else None)
@@ -114,7 +119,8 @@ class ScaledVideo:
             frames = video.read(range(start, len(video)))
         else:
             frames = islice(checked_frames(video), start, None)
-        for rgb in map(self._crop, count(start), frames) if self._crop else frames:
+        frames = map(self._crop, count(start), frames) if self._crop else frames
+        for rgb in map(self._preprocessing.cropped, frames):
             size = size or self._size_for(*rgb.shape[1::-1])
             yield fit_picture(rgb, *size, self._full_size)
 

@@ -78,7 +78,7 @@ def with_own_captions(source: params.Source, first_files: Mapping[str, str], fil
     if not isinstance(source, params.VideoFiles):
         return set()
     root = folders.root(paths.raw(source.path))
-    listed = video_tables.read(root, files).captions if source.caption_tables else {}
+    listed = video_tables.read(root, files).captions
     return {name for name, file in first_files.items() if file in listed or _read_caption_file(root / file)}
 
 

@@ -9,7 +9,7 @@ from pipeline import paths
 from pipeline.params import yaml_file
 
 MANIFESTS = "manifests"
-"""The section of data/NAME.hashes.yaml with the md5 of each stage's `listing`: see engine/dvc_inputs.py."""
+"""Release 0.17 has tracked indirect inputs as parameters, in this section of data/NAME.hashes.yaml."""
 
 
 def listing(dataset: str, stage: str) -> Path:

@@ -24,13 +24,10 @@ class FrameFolder:
 
     frames_per_second = Fraction(DEFAULT_RATE)
 
-    def __init__(self, path: Path, files: Sequence[str], *, accurate: bool = True) -> None:
-        """Reads the header of the first image.
-
-        `files` are in order, and relative to `path`. `accurate`: see `images.ImageSequence`.
-        """
-        self.path, self.files, self.accurate = path, files, accurate
-        self._images = images.ImageSequence([path / file for file in files], accurate=accurate)
+    def __init__(self, path: Path, files: Sequence[str]) -> None:
+        """Reads the header of the first image. `files` are in order, and relative to `path`."""
+        self.path, self.files = path, files
+        self._images = images.ImageSequence([path / file for file in files])
         self.size = self.width, self.height = images.read_size(path / files[0])
         self.bits = 16 if images.is_deep(path / files[0]) else 8
         self.numbers = frame_numbers(files)
@@ -81,26 +78,22 @@ def read_video(path: str | Path) -> Recording:
     return recording
 
 
-def open_recording(root: Path, files: Sequence[str], *, accurate: bool = True) -> Recording:
-    """Opens a video or a folder of frames.
-
-    `files` are those of `recording_files`, relative to `root`. `accurate`: the setting `source.accurate_colours`.
-    """
+def open_recording(root: Path, files: Sequence[str]) -> Recording:
+    """Opens a video or a folder of frames. `files` are those of `recording_files`, relative to `root`."""
     if not files:
         raise InputError(f"{root}: must have one video, or the frames of one as images")
     if PurePosixPath(files[0]).suffix.lower() in VIDEOS:
-        return Video(root / files[0], accurate=accurate)
-    return FrameFolder(root, files, accurate=accurate)
+        return Video(root / files[0])
+    return FrameFolder(root, files)
 
 
-def recording_files(names: list[str], *, natural_order: bool = True) -> list[str]:
+def recording_files(names: list[str]) -> list[str]:
     """Returns the images among these files in their order, or else the only video.
 
-    Subfolders count if there are no other images. `natural_order`: sort part2 before part10.
+    Subfolders count if there are no other images. part2 comes before part10.
     """
     groups = group_by_folder(names, ".")
-    subfolders = sort_folders(groups) if natural_order else sorted(groups)
-    used_folders = ["."] if "." in groups else subfolders
+    used_folders = ["."] if "." in groups else sort_folders(groups)
     pictures = [file for folder in used_folders for file in sort_by_number(groups[folder])]
     videos = [name for name in names if PurePosixPath(name).suffix.lower() in VIDEOS]
     if pictures:

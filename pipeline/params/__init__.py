@@ -1,19 +1,26 @@
 """The types and meanings of all settings in params.yaml, whose sections entry_fields.py lists.
 
-Only settings that are newer than the first release have a default here: see `Section.key_fields`.
+Outside of `source`, only settings that are newer than the first release have a default here: see `Section.key_fields`.
 """
 
 # Import each name from the file that defines it, without an alias: runtime/source_code.py finds that file by the name.
 from pipeline.params.captions import Captions
 from pipeline.params.clips import STATISTICS, Clips, Filters
 from pipeline.params.edits import Carry, Edit, PaintLimit, Thing
-from pipeline.params.entry import Entry
-from pipeline.params.entry_fields import MAPS, OPTIONAL_SECTIONS, SECTION_NAMES, SECTIONS, SHARED_SECTIONS, section_name
+from pipeline.params.entry_fields import (
+    MAPS,
+    OPTIONAL_SECTIONS,
+    SECTION_NAMES,
+    SECTIONS,
+    SHARED_SECTIONS,
+    Entry,
+    section_name,
+)
 from pipeline.params.extra_maps import DEPTH_MAPS, TAKEN_NAMES, ExtraMap, checked_map_name
 from pipeline.params.image_sources import Frames, Packing, Stills
 from pipeline.params.losses import Weights
 from pipeline.params.networks import Discriminator, FaceDiscriminator, Generator, ImageGenerator
-from pipeline.params.own_files import ALWAYS_RIGHT, READING, OwnFiles, checked_pattern
+from pipeline.params.own_files import OwnFiles, checked_pattern
 from pipeline.params.phases import Phase, PhaseSettings
 from pipeline.params.preprocessing import (
     Backend,
@@ -42,7 +49,6 @@ from pipeline.params.results import (
 from pipeline.params.section import CountOrZero, Few, Fraction, FrameRange, Machine, Pixels, Section
 from pipeline.params.single_frames import TrainImageGenerator, per_frame
 from pipeline.params.sources import (
-    KINDS_WITH_READING,
     SOURCE_KINDS,
     Apolloscape,
     Cityscapes,
@@ -59,12 +65,9 @@ from pipeline.params.training import Augmentation, Train, TrainingValidation
 from pipeline.params.video_sources import FaceForensics, VideoFiles, Videos
 
 __all__ = [
-    "ALWAYS_RIGHT",
     "DEPTH_MAPS",
-    "KINDS_WITH_READING",
     "MAPS",
     "OPTIONAL_SECTIONS",
-    "READING",
     "SECTIONS",
     "SECTION_NAMES",
     "SHARED_SECTIONS",

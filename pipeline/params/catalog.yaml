@@ -1,5 +1,5 @@
 # Examples of datasets. `vid2vid new FOLDER --like ENTRY --name NAME` copies one of them to `datasets` in params.yaml, which also has the
-# defaults of everything that an example leaves out.
+# defaults of everything that an example leaves out. A project can change those, so an example states what it relies on.
 
 unchanged: &unchanged
   <<: &empty {}
@@ -131,7 +131,11 @@ catalog:
     instances: {backend: given}
     optical_flow: {backend: given, options: {}}
     train:
+      generator: {flow_from_maps: false}
       appearance: {width: 16, downsamplings: 3}
+      discriminators_see: maps_and_frames
+      mobilenet_weights: null
+      weights: {image_gan: 1.0, temporal_warp: 30.0}
 
   # The training of pretrained/street: `make pretrained`.
   street:
@@ -155,13 +159,16 @@ catalog:
     instances: {backend: given}
     optical_flow: {backend: given, options: {}}
     train:
+      generator: {flow_from_maps: false}
       earlier_phases:
         - {steps: 8000, learning_rate: 0.002, decay_from: 0.3, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
         - {steps: 900, learning_rate: 0.001, discriminators: false}
       steps: 100
       learning_rate: 0.0005
       video_discriminator: {strides: [1]}
-      weights: {image_gan: 0.5, image_feature_matching: 5.0, video_gan: 0.5, video_feature_matching: 5.0}
+      discriminators_see: maps_and_frames
+      mobilenet_weights: null
+      weights: {image_gan: 0.5, image_feature_matching: 5.0, video_gan: 0.5, video_feature_matching: 5.0, temporal_warp: 30.0}
       seed: 1
 
   # The same with a smaller generator, which begins with what the larger one has learned.
@@ -186,15 +193,18 @@ catalog:
     instances: {backend: given}
     optical_flow: {backend: given, options: {}}
     train:
-      generator: {architecture: slim}
+      generator: {architecture: slim, flow_from_maps: false}
       initial_weights: pretrained/street/generator.safetensors
+      initial_channels: by_position
       earlier_phases:
         - {steps: 4000, learning_rate: 0.0015, decay_from: 0.3, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
         - {steps: 900, learning_rate: 0.001, discriminators: false}
       steps: 100
       learning_rate: 0.0005
       video_discriminator: {strides: [1]}
-      weights: {image_gan: 0.5, image_feature_matching: 5.0, video_gan: 0.5, video_feature_matching: 5.0}
+      discriminators_see: maps_and_frames
+      mobilenet_weights: null
+      weights: {image_gan: 0.5, image_feature_matching: 5.0, video_gan: 0.5, video_feature_matching: 5.0, temporal_warp: 30.0}
       seed: 1
 
   # The training of pretrained/street-2k: a refiner brings the frames of pretrained/street to the paper's resolution.
@@ -220,7 +230,9 @@ catalog:
     optical_flow: {strides: [1], scale: 0.25, round_trip: false, binary_confidence: true}
     dataset: {min_frames: 5}
     train:
+      generator: {flow_from_maps: false}
       initial_weights: pretrained/street/generator.safetensors
+      initial_channels: by_position
       mobilenet_weights: mobilenetv2_100.ra_in1k
       earlier_phases: []
       steps: 1             # the generator stays almost as it is
@@ -229,7 +241,8 @@ catalog:
       sequence_frames: 2
       discriminators: false
       video_discriminator: {strides: []}
-      save_every: 100
+      discriminators_see: maps_and_frames
+      weights: {image_gan: 1.0, temporal_warp: 30.0}
       refiner:
         coarse_side: 128
         downsamplings: 3
@@ -291,8 +304,6 @@ catalog:
       take_every: 1
       frames_per_second: 15.0
       scene_threshold: 3.0
-      ignore_flashes: true
-      use_numbers: true
     segmentation_model: {architecture: dinov2, label_every: 1}
     segmentation: {weights_from: frames}
 
@@ -305,8 +316,6 @@ catalog:
       path: ""
       frames_per_second: null
       scene_threshold: 3.0
-      ignore_flashes: true
-      accurate_colours: true
       splits: null
       test_videos: []
       test_frames: 60
@@ -320,8 +329,6 @@ catalog:
       path: ""
       frames_per_second: null
       scene_threshold: 3.0
-      ignore_flashes: true
-      accurate_colours: true
       splits: null
       test_videos: []
       test_frames: 60
@@ -338,8 +345,6 @@ catalog:
       path: ""
       frames_per_second: null
       scene_threshold: null   # null = the scene never changes
-      ignore_flashes: true
-      accurate_colours: true
       folders: [original_sequences/youtube/c23/videos]
       splits: null
       test_share: 0.1
@@ -361,10 +366,11 @@ catalog:
     edges: {backend: face_sketch}
     dataset: {min_frames: 14}
     train:
-      generator: {width: 128, downsamplings: 3, blocks: 9, architecture: paper, norm: paper}
+      generator: {width: 128, downsamplings: 3, blocks: 9, architecture: paper, norm: paper, flow_from_maps: false}
+      discriminators_see: maps_and_frames
       image_discriminator: {width: 64, scales: 3}
       video_discriminator: {width: 64, scales: 3, strides: [1, 3]}
-      weights: {reconstruction: 0.0, optical_flow: 10.0, flow_warp: 10.0, temporal_warp: 10.0}
+      weights: {image_gan: 1.0, reconstruction: 0.0, optical_flow: 10.0, flow_warp: 10.0, temporal_warp: 10.0}
       vgg_weights: torchvision-vgg19-imagenet1k_v1
       initialization: paper
       reset_optimizers: new_scale
@@ -409,8 +415,6 @@ catalog:
       path: ""
       frames_per_second: null
       scene_threshold: 3.0
-      ignore_flashes: true
-      accurate_colours: true
       splits: null
       test_videos: [test]
       test_frames: 0
@@ -429,11 +433,13 @@ catalog:
       options: {weights: densepose-rcnn_R_50_FPN_s1x, folder_weights: openpose/models}
     dataset: {min_frames: 14}
     train:
-      generator: {width: 128, downsamplings: 3, blocks: 9, scales: 2, architecture: paper, norm: paper}
+      generator: {width: 128, downsamplings: 3, blocks: 9, scales: 2, architecture: paper, norm: paper, flow_from_maps: false}
+      discriminators_see: maps_and_frames
       image_discriminator: {width: 64, scales: 3}
       video_discriminator: {width: 64, scales: 3, strides: [1, 3]}
       face_discriminator: {width: 64, layers: 3, scales: 1, side: 0.25, sees_raw: false, from_scales: 2}
       weights:
+        image_gan: 1.0
         reconstruction: 0.0
         optical_flow: 10.0
         flow_warp: 10.0
@@ -477,7 +483,6 @@ catalog:
       palette: cityscapes
       test_frames: 0
       frames_per_second: 17.0
-      use_numbers: true
     clips: {width: 1024, height: 512, frames: 30}
     segmentation_model: {architecture: dinov2, label_every: 1}
     segmentation: {backend: given, weights_from: paired}
@@ -493,7 +498,6 @@ catalog:
       palette: null
       test_frames: 0
       frames_per_second: 25.0
-      use_numbers: true
     clips: {width: 512, height: 512, frames: 30}
     segmentation: {backend: null, weights_from: paired_faces}
     instances: {backend: null}
@@ -508,7 +512,6 @@ catalog:
       palette: null
       test_frames: 0
       frames_per_second: 25.0
-      use_numbers: true
     clips: {width: 512, height: 720, frames: 30}
     segmentation: {backend: null, weights_from: paired_poses}
     instances: {backend: null}
@@ -521,7 +524,7 @@ catalog:
     source:
       kind: cityscapes
       path: ""
-    clips: {width: 2048, height: 1024, frames: 30}
+    clips: {width: 2048, height: 1024, frames: 30, max_repeated: null}   # also where the car waits
     segmentation_model:    # settings of the DeepLabV3 paper, but with smaller batches
       architecture: deeplabv3_resnet101
       backbone_weights: torchvision-resnet101-imagenet1k_v1
@@ -553,10 +556,11 @@ catalog:
       round_trip: false
       binary_confidence: true
     train:
-      generator: {width: 128, downsamplings: 3, blocks: 9, fine_blocks: 3, scales: 3, architecture: paper, norm: paper, foreground: true}
+      generator: {width: 128, downsamplings: 3, blocks: 9, fine_blocks: 3, scales: 3, architecture: paper, norm: paper, foreground: true, flow_from_maps: false}
+      discriminators_see: maps_and_frames
       image_discriminator: {width: 64, scales: 4}
       video_discriminator: {width: 64, scales: 4, strides: [1, 3]}
-      weights: {reconstruction: 0.0, optical_flow: 10.0, flow_warp: 10.0, temporal_warp: 10.0}
+      weights: {image_gan: 1.0, reconstruction: 0.0, optical_flow: 10.0, flow_warp: 10.0, temporal_warp: 10.0}
       vgg_weights: torchvision-vgg19-imagenet1k_v1
       initialization: paper
       reset_optimizers: new_scale
@@ -640,7 +644,7 @@ catalog:
       discriminators_see: features
       mobilenet_weights: mobilenetv2_100.ra_in1k
       optimizer: muon
-      weights: {reconstruction: 5.0, perceptual: 4.0, temporal_warp: 10.0}
+      weights: {image_gan: 1.0, reconstruction: 5.0, perceptual: 4.0, temporal_warp: 10.0}
       ema_decay: 0.995
       augmentation: {flip: 0.5}
       step_share: 1.0      # for a short run, divide it by 100
@@ -680,7 +684,7 @@ catalog:
     source:
       kind: apolloscape
       path: ""
-    clips: {width: 1024, height: 512, frames: 30}
+    clips: {width: 1024, height: 512, frames: 30, max_repeated: null}   # also where the car waits
     segmentation_model:    # all frames have labels, but neighbours are nearly the same
       architecture: deeplabv3_resnet101
       backbone_weights: torchvision-resnet101-imagenet1k_v1
@@ -712,10 +716,11 @@ catalog:
       round_trip: false
       binary_confidence: true
     train:
-      generator: {width: 128, downsamplings: 3, blocks: 9, fine_blocks: 3, scales: 2, architecture: paper, norm: paper, foreground: true}
+      generator: {width: 128, downsamplings: 3, blocks: 9, fine_blocks: 3, scales: 2, architecture: paper, norm: paper, foreground: true, flow_from_maps: false}
+      discriminators_see: maps_and_frames
       image_discriminator: {width: 64, scales: 3}
       video_discriminator: {width: 64, scales: 3, strides: [1, 3]}
-      weights: {reconstruction: 0.0, optical_flow: 10.0, flow_warp: 10.0, temporal_warp: 10.0}
+      weights: {image_gan: 1.0, reconstruction: 0.0, optical_flow: 10.0, flow_warp: 10.0, temporal_warp: 10.0}
       vgg_weights: torchvision-vgg19-imagenet1k_v1
       initialization: paper
       reset_optimizers: new_scale

@@ -115,7 +115,8 @@ class Clips(Section):
     keep_rest: bool = False
     """Keep the frames at the end of a shot that fill no clip, in one more clip that overlaps the one before it."""
     max_test_frames: Count | None = None
-    """Maximum number of test frames of each sequence; null = all. See `spread` for their places."""
+    """Maximum number of test frames of each sequence; null = all. See `spread` for their places.
+    Where they are not spread, a value below `frames` counts as `frames`."""
     max_repeated: Fraction | None = None
     """A clip is left out if more than this share of its frames repeat the one before, or if it shows one image for
     most of its length. `left_out.csv` lists them. null = all are kept."""
@@ -135,12 +136,14 @@ class Clips(Section):
     max_left_out: Fraction = 0.0
     """Largest share of the videos or sequences that may be left out because they are damaged, empty or too short.
     It is rounded up to whole sequences. `left_out.csv` lists them. 0 = any of them stops the stage."""
-    statistics: bool = False
-    """Measure the statistics that `filters` lists, for each clip. `vid2vid new` turns it on."""
     filters: Annotated[Filters, MayBeEmpty] = Filters()
-    """Drop clips before their maps are extracted. A changed limit cuts no video again. Needs `statistics`."""
+    """Drop clips before their maps are extracted. A changed limit cuts no video again."""
+    keep_older: bool = False
+    """Keep the clips that a release before 0.18 has cut, and all results made from them. `vid2vid update` sets it, and
+    `vid2vid run --recompute clips` removes it."""
 
-    not_in_key = frozenset({"max_left_out", "filters"})
+    not_in_key = frozenset({"max_left_out", "filters", "keep_older"})
+    retired = frozenset({"statistics"})
 
     def video_format_of(self, split: str) -> int | None:
         """Returns the format in which the clips of this split are stored as video, or None if they are lossless."""
@@ -149,15 +152,6 @@ class Clips(Section):
 
     def may_leave_out(self, bad: int, total: int) -> bool:
         return bad < total and (bad - 1) / total < self.max_left_out
-
-    @model_validator(mode="after")
-    def _filters_have_statistics(self) -> "Clips":
-        if self.filters.limits() and not self.statistics:
-            raise ValueError(
-                "filters need statistics, which these clips lack: set clips.statistics to true, "
-                "which cuts the clips again, extracts their maps again, and retrains the model"
-            )
-        return self
 
     @model_validator(mode="after")
     def _clips_do_not_overlap(self) -> "Clips":

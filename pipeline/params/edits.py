@@ -11,6 +11,12 @@ Carry = Literal["auto", "grade", "paint", "look"]
 
 
 SPELLINGS = {"color": "colour", "cut-out": "cut_out", "cut out": "cut_out", "cutout": "cut_out"}
+REFINED_ACTIONS = {"shadow": ("remove",), "steady": ("cut_out", "colour")}
+"""A flag of a thing -> the values of `do` with which it has an effect. With others, it defaults to false."""
+
+
+def _default_flags(do: object) -> dict[str, bool]:
+    return {flag: do in actions for flag, actions in REFINED_ACTIONS.items()}
 
 
 class Thing(Section):
@@ -26,11 +32,10 @@ class Thing(Section):
     """Do it to everything but the thing."""
     still: bool = False
     """Do not track the masks, but hold them still in the image, as over a time stamp."""
-    shadow: bool = False
-    """With `remove`: also find the shadow that it casts, and remove that. New edits have true."""
-    steady: bool = False
-    """With `cut_out` or `colour`: average its edge over 7 frames where the image stands still, against flicker.
-    New edits have true."""
+    shadow: bool = True
+    """With `remove`: also find the shadow that it casts, and remove that."""
+    steady: bool = True
+    """With `cut_out` or `colour`: average its edge over 7 frames where the image stands still, against flicker."""
     strength: Annotated[float, Field(ge=0.1, le=3)] = 1.0
     """With `blur`: a factor for its width. Below 1, a face may be recognized."""
     frames: FrameRange | None = None
@@ -48,13 +53,29 @@ class Thing(Section):
         named = {SPELLINGS.get(name, name): value for name, value in given.items()}
         if isinstance(named.get("do"), str):
             named["do"] = SPELLINGS.get(named["do"], named["do"])
-        return named
+        return _default_flags(named.get("do")) | named
 
     @model_validator(mode="after")
     def _is_possible(self) -> "Thing":
         if self.invert and self.do == "remove":
             raise ValueError("everything but a thing cannot be removed: use `do: cut_out` without invert")
         return self
+
+    def key_fields(self) -> dict[str, Any]:
+        """Returns the values that keys, clips and models store. A flag is present only if it is true."""
+        return self._with_flags_unlike(dict.fromkeys(REFINED_ACTIONS, False))
+
+    @classmethod
+    def from_key_fields(cls, fields: dict[str, Any]) -> "Thing":
+        return cls.model_validate(dict.fromkeys(REFINED_ACTIONS, False) | fields)
+
+    def as_settings(self) -> dict[str, Any]:
+        """Returns the settings for params.yaml, without defaults."""
+        return self._with_flags_unlike(_default_flags(self.do))
+
+    def _with_flags_unlike(self, absent: dict[str, bool]) -> dict[str, Any]:
+        flags = {flag: getattr(self, flag) for flag, value in absent.items() if getattr(self, flag) != value}
+        return self.model_dump(exclude={*absent}, exclude_defaults=True) | flags
 
     @property
     def hides_itself(self) -> bool:
@@ -83,33 +104,34 @@ class Edit(Section):
     kind: Literal["edit"]
     path: str
     """A video, or a folder with its frames."""
-    keys: str | None
+    keys: str | None = None
     """Folder of keyframes, each with the number of its frame in its name. null = take them from `truth`."""
-    truth: str | None
+    truth: str | None = None
     """The edited video, or a folder with all of its frames, to compare the result with; null = there is none."""
-    truth_keys: Count
+    truth_keys: Count = 12
     """Without `keys`, this many frames of `truth` are learned from.
     They are spread over the first four fifths; the rest is scored."""
-    frames_per_second: Rate
+    frames_per_second: Rate = 25.0
     """Only for a folder of frames."""
-    scene_threshold: PositiveFloat | None
+    scene_threshold: PositiveFloat | None = 3.0
     """The threshold for cuts, as for the kind `videos`. No edit is propagated across a cut."""
-    natural_order: bool = False
-    """Sort subfolders of frames by their numbers, so that part2 comes before part10; false = sort them as text."""
-    accurate_colours: bool = False
-    """Round accurately when frames are converted to RGB. false = videos are read 1 to 2 levels too dark."""
-    ignore_flashes: bool = False
-    """Do not take a flash for a cut, nor the next image of an animation that holds each for several frames."""
-    carry: Carry = "look"
+    carry: Carry = "auto"
     """How keyframes are carried to other frames.
     `auto` takes each apart into a grade, paint and a look; only a look needs training.
     `grade` keeps only the change of all colours, `paint` sticks all local changes to their surfaces, and `look` trains
-    on all."""
+    on all. Without `keys`, the default is `look`."""
     carry_at: dict[int, Carry] = {}  # noqa: RUF012  # pydantic copies it
     """Replaces `carry` for the keyframes of these frames, as in {50: paint}."""
     things: dict[Annotated[str, Field(pattern=r"^[^./][^/]*$")], Thing] = {}  # noqa: RUF012
     """The masks of each are in the folder of its name in data/NAME.things, beside `keys`."""
     places: list[PaintLimit] = []  # noqa: RUF012
+
+    retired = frozenset({"natural_order", "accurate_colours", "ignore_flashes"})
+
+    @model_validator(mode="before")
+    @classmethod
+    def _pairs_are_looks(cls, values: Any) -> Any:
+        return {"carry": "look", **values} if isinstance(values, dict) and values.get("keys") is None else values
 
     @model_validator(mode="after")
     def _has_edited_frames(self) -> "Edit":

@@ -4,12 +4,12 @@ from collections.abc import Iterator
 from math import ceil
 
 from pipeline.params import sources
-from pipeline.params.entry_fields import MAPS, SECTION_NAMES, EntryFields
+from pipeline.params.entry_fields import MAPS, SECTION_NAMES, Entry
 from pipeline.params.video_sources import FaceForensics, Videos
 
 
-def find_problems(e: EntryFields) -> Iterator[str]:
-    """Yields an error message for each problem. The user sees the first."""
+def find_problems(e: Entry) -> Iterator[str]:
+    """Yields an error message for each problem."""
     yield from _problems_of_extra_maps(e)
     if e.model_type == "edit":
         yield from _problems_of_edit(e)
@@ -34,7 +34,7 @@ def find_problems(e: EntryFields) -> Iterator[str]:
         yield "captions must be empty for an edit, whose clips do not store the footage"
 
 
-def _problems_of_extra_maps(e: EntryFields) -> Iterator[str]:
+def _problems_of_extra_maps(e: Entry) -> Iterator[str]:
     for name, p in e.extra_maps.items():
         if name in SECTION_NAMES:
             yield f"extra_maps.{name} has the name of a section: choose another"
@@ -52,7 +52,7 @@ def _problems_of_extra_maps(e: EntryFields) -> Iterator[str]:
             )
 
 
-def _problems_of_footage(e: EntryFields) -> Iterator[str]:
+def _problems_of_footage(e: Entry) -> Iterator[str]:
     """Checks that the source's labels and the way in which clips are cut suit the model."""
     if isinstance(e.source, FaceForensics) and e.clips.crop:
         yield "clips.crop must be null: faceforensics crops each clip around its face"
@@ -77,7 +77,7 @@ def _problems_of_footage(e: EntryFields) -> Iterator[str]:
         )
 
 
-def _problems_of_maps(e: EntryFields) -> Iterator[str]:
+def _problems_of_maps(e: Entry) -> Iterator[str]:
     """Checks that the source and the other maps provide what each backend needs."""
     if e.instances.backend and not e.segmentation.backend:
         yield "instances.backend needs label maps, but segmentation.backend is null: set instances.backend to null too"
@@ -94,7 +94,7 @@ def _problems_of_maps(e: EntryFields) -> Iterator[str]:
         yield "optical_flow.backend is null, but instances are tracked along it: set instances.backend to null too"
 
 
-def _problems_of_optical_flow(e: EntryFields) -> Iterator[str]:
+def _problems_of_optical_flow(e: Entry) -> Iterator[str]:
     if 1 not in e.optical_flow.strides:
         yield "optical_flow.strides must contain 1"
     if e.optical_flow.backend == "given":
@@ -106,7 +106,7 @@ def _problems_of_optical_flow(e: EntryFields) -> Iterator[str]:
             )
 
 
-def _problems_of_flow_strides(e: EntryFields) -> Iterator[str]:
+def _problems_of_flow_strides(e: Entry) -> Iterator[str]:
     """Checks that the optical flow is stored at its full size for each stride that needs it."""
     whole = {
         "every dataset": [1],
@@ -121,7 +121,7 @@ def _problems_of_flow_strides(e: EntryFields) -> Iterator[str]:
         yield f"evaluate.stride is {e.evaluate.stride}: it must be one of optical_flow.strides {e.optical_flow.strides}"
 
 
-def _problems_of_people(e: EntryFields) -> Iterator[str]:
+def _problems_of_people(e: Entry) -> Iterator[str]:
     if e.edges.backend == "face_sketch_given" and not isinstance(e.source, sources.Paired):
         yield "edges.backend is face_sketch_given, but the source has no landmarks: face_sketch finds them"
     if e.pose.backend == "given" and not (isinstance(e.source, sources.Paired) or sources.cuts_out(e.source)):
@@ -139,7 +139,7 @@ def _problems_of_people(e: EntryFields) -> Iterator[str]:
         )
 
 
-def _problems_of_stills(e: EntryFields) -> Iterator[str]:
+def _problems_of_stills(e: Entry) -> Iterator[str]:
     if not sources.has_labels(e.source):
         yield "source.stills needs labelled images: set source.labels"
     if e.clips.full_size:
@@ -148,7 +148,7 @@ def _problems_of_stills(e: EntryFields) -> Iterator[str]:
         yield f"extra_maps.{given[0]} is given, but source.stills moves only labels and instances: remove that map"
 
 
-def _problems_of_portrait(e: EntryFields) -> Iterator[str]:
+def _problems_of_portrait(e: Entry) -> Iterator[str]:
     others = [name for name in MAPS if name != "edges"]
     yield from _problems_of_single_frames(e, "a portrait", (*others, "optical_flow"))
     if not (isinstance(e.source, FaceForensics) and e.source.one_crop) or e.clips.width != e.clips.height:
@@ -159,7 +159,7 @@ def _problems_of_portrait(e: EntryFields) -> Iterator[str]:
         yield "synthesize.first_frame must be itself for a portrait: only the task face begins with given frames"
 
 
-def _problems_of_edit(e: EntryFields) -> Iterator[str]:
+def _problems_of_edit(e: Entry) -> Iterator[str]:
     if e.evaluate.metrics:
         yield "evaluate.metrics must be [] for an edit: compare its result with `vid2vid score --metrics`"
     if e.clips.full_size:
@@ -167,7 +167,7 @@ def _problems_of_edit(e: EntryFields) -> Iterator[str]:
     yield from _problems_of_single_frames(e, "an edit", (*MAPS, "optical_flow"))
 
 
-def _problems_of_single_frames(e: EntryFields, what: str, unused: tuple[str, ...]) -> Iterator[str]:
+def _problems_of_single_frames(e: Entry, what: str, unused: tuple[str, ...]) -> Iterator[str]:
     for name in unused:
         if getattr(e, name).backend:
             yield f"{name}.backend must be null for {what}"
@@ -191,7 +191,7 @@ def _problems_of_single_frames(e: EntryFields, what: str, unused: tuple[str, ...
         )
 
 
-def _problems_of_training(e: EntryFields) -> Iterator[str]:
+def _problems_of_training(e: Entry) -> Iterator[str]:
     """Checks that the dataset has the maps and optical flow that the training needs."""
     p, augmentation = e.train, e.train.augmentation
     if p.generator.foreground and not e.segmentation.backend and not e.pose.backend:
@@ -224,7 +224,7 @@ def _problems_of_training(e: EntryFields) -> Iterator[str]:
         )
 
 
-def _problems_of_generator(e: EntryFields) -> Iterator[str]:
+def _problems_of_generator(e: Entry) -> Iterator[str]:
     has_outlines = e.segmentation.backend or e.edges.backend or e.extra_inputs
     if e.dataset.map_motion and (e.application or e.shows_people or not has_outlines):
         yield "dataset.map_motion is for plain models of edges, depth or labels: set it to false"
@@ -238,7 +238,7 @@ def _problems_of_generator(e: EntryFields) -> Iterator[str]:
             yield message.format(feature=feature, e=e)
 
 
-def _problems_of_keypoints(e: EntryFields) -> Iterator[str]:
+def _problems_of_keypoints(e: Entry) -> Iterator[str]:
     """Checks that the maps are only keypoints, which can be fitted to another person."""
     if e.application or e.train.refiner:
         yield "needs a plain model without a refiner: add a dataset with `vid2vid new --reference`"
@@ -252,7 +252,7 @@ def _problems_of_keypoints(e: EntryFields) -> Iterator[str]:
         yield "must not see the edges of the real frames: set edges.face_only to true"
 
 
-def optional_features(e: EntryFields) -> dict[str, object]:
+def optional_features(e: Entry) -> dict[str, object]:
     """Returns what only some kinds of generator support. A value is true if the dataset uses that feature."""
     p = e.train
     return {
@@ -272,7 +272,7 @@ def optional_features(e: EntryFields) -> dict[str, object]:
     }
 
 
-def _problems_of_refiner(e: EntryFields) -> Iterator[str]:
+def _problems_of_refiner(e: Entry) -> Iterator[str]:
     p, refiner = e.train, e.train.refiner
     if not refiner:
         return
@@ -299,7 +299,7 @@ def _problems_of_refiner(e: EntryFields) -> Iterator[str]:
         yield "train_image_generator needs a generator of whole frames, but train.refiner.coarse_side is null"
 
 
-def _problems_of_clip_length(e: EntryFields) -> Iterator[str]:
+def _problems_of_clip_length(e: Entry) -> Iterator[str]:
     """Checks that clips are long enough for the training."""
     p, past, spacing = e.train, e.train.generator.past_frames, min(e.train.augmentation.spacing)
     window = max(phase.window_frames for phase in p.phases())
@@ -329,7 +329,7 @@ def _problems_of_clip_length(e: EntryFields) -> Iterator[str]:
             )
 
 
-def _problems_of_frame_size(e: EntryFields) -> Iterator[str]:
+def _problems_of_frame_size(e: Entry) -> Iterator[str]:
     """Checks that frames are large enough for the training."""
     p = e.train
     width, height = p.augmentation.crop or (e.clips.width, e.clips.height)

@@ -10,15 +10,14 @@ from pipeline.params.clips import Clips
 from pipeline.params.edits import Edit
 from pipeline.params.extra_maps import ExtraMap, MapName
 from pipeline.params.model_types import Application, ModelType, application_of
-from pipeline.params.own_files import OwnFiles
 from pipeline.params.section import MayBeEmpty, Section
 from pipeline.params.single_frames import TrainImageGenerator
 from pipeline.params.sources import Source, cuts_out
 from pipeline.params.training import Train
 
 
-class EntryFields(Section):
-    """An `Entry`, before the checks across its sections."""
+class Entry(Section):
+    """`datasets.NAME` in params.yaml. Settings that it does not have come from the defaults at the top of the file."""
 
     source: Annotated[Source, Field(discriminator="kind")]
     clips: Clips
@@ -59,11 +58,6 @@ class EntryFields(Section):
         return bool(self.extra_inputs) or any(getattr(self, name).backend for name in MAPS)
 
     @property
-    def has_portable_video(self) -> bool:
-        """Whether frames are stored as video whose colours older readers get right, too."""
-        return self.clips.storage == "video" and isinstance(self.source, OwnFiles) and self.source.reading >= 1
-
-    @property
     def shows_people(self) -> bool:
         return bool(self.pose.backend) or str(self.edges.backend).startswith("face_")
 
@@ -79,7 +73,7 @@ class EntryFields(Section):
 
     def has_set(self, section: str) -> bool:
         """Returns whether one of OPTIONAL_SECTIONS has any setting."""
-        return bool(getattr(self, section) != EntryFields.model_fields[section].default)
+        return bool(getattr(self, section) != Entry.model_fields[section].default)
 
     def section(self, name: str) -> Any:
         """Returns the settings of the section or extra map with this name."""
@@ -108,15 +102,15 @@ class EntryFields(Section):
         return tables.with_first_seed(train.seed) if tables.from_train else tables
 
 
-SECTION_NAMES = tuple(name for name in EntryFields.model_fields if name != "recompute")
+SECTION_NAMES = tuple(name for name in Entry.model_fields if name != "recompute")
 SECTIONS: dict[str, type[Section]] = {
-    name: cast("type[Section]", EntryFields.model_fields[name].annotation)
+    name: cast("type[Section]", Entry.model_fields[name].annotation)
     for name in SECTION_NAMES
     if name not in ("source", "extra_maps")
 }
 """Name -> type."""
 
-OPTIONAL_SECTIONS = tuple(name for name in SECTION_NAMES if not EntryFields.model_fields[name].is_required())
+OPTIONAL_SECTIONS = tuple(name for name in SECTION_NAMES if not Entry.model_fields[name].is_required())
 """Only a dataset has these. Each has a stage of its name, which older projects lack."""
 SHARED_SECTIONS = tuple(name for name in SECTIONS if name not in OPTIONAL_SECTIONS)
 """The sections that have defaults at the top of params.yaml."""

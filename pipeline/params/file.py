@@ -12,6 +12,9 @@ from pydantic import ValidationError
 from pipeline import params, paths
 from pipeline.errors import InputError, did_you_mean, short_repr
 from pipeline.params import yaml_file
+from pipeline.params.changed_defaults import with_old_source, with_smooth_maps
+from pipeline.params.entry_checks import find_problems
+from pipeline.params.entry_defaults import completed
 from pipeline.runtime import machine_variables
 
 T = TypeVar("T", bound=params.Section)
@@ -20,8 +23,6 @@ GROUPS = ("datasets", "catalog")
 """The parts of params.yaml that hold entries of datasets."""
 CATALOG = Path(__file__).with_name("catalog.yaml")
 """Examples to copy. Before there was this file, they were in params.yaml, where they are still read."""
-MAX_PROBLEMS = 3
-"""The number of problems that an error message lists."""
 
 
 class Params:
@@ -121,6 +122,11 @@ class Params:
         """Returns the defaults of a section, and what the entry of a dataset changes."""
         return self._values.get(section), self._group("datasets").get(dataset, {}).get(section)
 
+    def incomplete(self) -> dict[str, dict[str, Any]]:
+        """Returns the completed entry of each dataset that lacks something that DVC looks up."""
+        written = {name: own or {} for name, own in self._group("datasets").items() if isinstance(own or {}, dict)}
+        return {name: whole for name, own in written.items() if (whole := completed(name, own, self._values)) != own}
+
     def require(self, name: str) -> None:
         """Raises InputError unless this is a dataset with valid settings. An entry of the catalog is none."""
         self.entry(name)
@@ -142,19 +148,57 @@ class Params:
         return group
 
     def _checked_entry(self, group: str, name: str) -> params.Entry:
+        entry, problems = self.examine(name, group)
+        if problems or not entry:
+            raise InputError("\n".join(problems))
+        return entry
+
+    def examine(self, name: str, group: str = "datasets") -> tuple[params.Entry | None, list[str]]:
+        """Returns an entry, and all problems of its settings. Only further checks may use an entry with problems.
+
+        Wrong settings have their defaults in it. It is None if one of them has no default.
+        """
         own, where = self._group(group)[name], f"{self._path}: {group}.{name}"
         if not isinstance(own, dict):
-            raise InputError(f"{where} must contain source and sections, found {short_repr(own)}")
-        if missing := [section for section in params.SHARED_SECTIONS if section not in own]:
-            raise InputError(f"{where}.{missing[0]} is missing: add `{missing[0]}: {{}}`")
+            return None, [f"{where} must contain source and sections, found {short_repr(own)}"]
         shared = {section: self._values.get(section) for section in params.SHARED_SECTIONS}
-        entry = _validate(params.Entry, merge(shared, own), where)
+        own, errors = completed(name, own, self._values), list[Any]()
+        try:
+            entry = params.Entry.model_validate(self._with_changed_defaults(merge(shared, own)))
+        except ValidationError as error:
+            errors = error.errors()
+            try:
+                entry = params.Entry.model_validate(merge(shared, completed(name, _without(own, errors), self._values)))
+            except ValidationError:
+                return None, [format_error(where, problem) for problem in errors]
+        problems = [format_error(where, problem) for problem in errors]
+        # The default of a wrong setting may not fit the other sections.
+        wrong = {section for problem in errors for section in _place(problem)[:1]}
+        problems += [f"{where}: {text}" for text in find_problems(entry) if wrong.isdisjoint(re.split(r"\W", text))]
         known = self.datasets() if group == "datasets" else [*self.datasets(), *self.catalog()]
-        if entry.segmentation.weights_from not in known:
-            raise InputError(
-                f"{where}.segmentation.weights_from: there is no dataset {entry.segmentation.weights_from}"
-            )
-        return entry
+        if (owner := entry.segmentation.weights_from) not in known:
+            problems.append(f"{where}.segmentation.weights_from: there is no dataset {owner}")
+        return entry, problems
+
+    def _with_changed_defaults(self, values: dict[str, Any]) -> dict[str, Any]:
+        """Until `vid2vid update`, an entry means what it has meant before."""
+        versions = self._values.get("versions")
+        if isinstance(versions, dict) and versions.get("clips") == 1:
+            return merge(values, {"clips": {"keep_older": True}}) | {"source": with_old_source(values.get("source"))}
+        if "extra_maps" not in values or (isinstance(values["clips"], dict) and values["clips"].get("keep_older")):
+            return values
+        return values | {"extra_maps": with_smooth_maps(values["extra_maps"])}
+
+
+def _without(own: dict[str, Any], errors: list[Any]) -> dict[str, Any]:
+    """Returns an entry without the settings, or else the sections, that pydantic has refused."""
+    rest = {section: copy(settings) for section, settings in own.items()}
+    for place in map(_place, errors):
+        if len(place) > 1 and isinstance(rest.get(place[0]), dict):
+            rest[place[0]].pop(place[1], None)
+        elif place:
+            rest.pop(place[0], None)
+    return rest
 
 
 def check_name(name: object, where: str) -> None:
@@ -230,9 +274,15 @@ def _validate(cls: type[T], values: Any, where: str) -> T:
     try:
         return cls.model_validate(values)
     except ValidationError as error:
-        problems = [format_error(where, problem) for problem in error.errors()]
-        more = [f"and {len(problems) - MAX_PROBLEMS} more"] if len(problems) > MAX_PROBLEMS else []
-        raise InputError("; ".join([*problems[:MAX_PROBLEMS], *more])) from None
+        raise InputError("\n".join(format_error(where, problem) for problem in error.errors())) from None
+
+
+def _place(problem: Any) -> list[str]:
+    """Returns the names that lead to the setting which pydantic has refused."""
+    place = [str(name_or_index) for name_or_index in problem["loc"] if name_or_index != "[key]"]
+    if place[:1] == ["source"]:
+        del place[1:2]  # pydantic adds the source's kind
+    return place
 
 
 def format_error(where: str, problem: Any, known: list[str] | None = None) -> str:
@@ -240,9 +290,7 @@ def format_error(where: str, problem: Any, known: list[str] | None = None) -> st
 
     `where` is the name of the checked section, `known` are the names that it may have.
     """
-    place = [str(name_or_index) for name_or_index in problem["loc"] if name_or_index != "[key]"]
-    if place[:1] == ["source"]:
-        del place[1:2]  # pydantic adds the source's kind
+    place = _place(problem)
     name, why = ".".join([where, *place]), problem["msg"].removeprefix("Value error, ")
     if problem["type"] == "extra_forbidden":
         return f"{name}: unknown parameter{did_you_mean(place[-1], known or _all_fields())}"

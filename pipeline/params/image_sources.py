@@ -58,47 +58,46 @@ class Frames(OwnFiles):
 
     kind: Literal["frames"]
     path: str
-    frames: str
+    frames: str = "."
     """Folder of images in `path`. Each subfolder is a sequence. Without subfolders, the folder is a single sequence.
     `*` stands for any one folder or a part of its name, as in `data/*/origin` and `*annot`."""
-    labels: str | None
+    labels: str | None = None
     """Folder of label images in `path`, with the same subfolders, and the names or numbers of their frames; null =
     none."""
     label_suffix: str = ""
     """What the name of a label image adds to that of its frame, such as `_mask`. Both may then share a folder."""
     gif_labels: bool = False
     """Whether GIF files in `labels` are label images."""
-    labels_cover: Literal["all", "some"]
+    labels_cover: Literal["all", "some"] = "some"
     """Whether all frames have label images, or only some.
     With `all`, a missing one is an error, but see `use_numbers`."""
-    palette: str | None
+    palette: str | None = None
     """Name of a built-in palette or path of a palette file; required if there are labels."""
-    splits: str | None
+    splits: str | None = None
     """CSV file in `path` with the columns sequence and split (train, test or none).
     It replaces the settings that begin with `test`."""
-    test_sequences: list[str]
+    test_sequences: list[str] = []  # noqa: RUF012  # pydantic copies it
     """Subfolders for testing."""
-    test_frames: CountOrZero
-    """Number of frames for testing at the end of all other sequences."""
-    take_every: Count
+    test_frames: CountOrZero | Literal["end"] | None = None
+    """Number of frames for testing at the end of all other sequences. `end` = a fifth of each.
+    null = the first run chooses the split as `vid2vid new` does, and writes it into the entry."""
+    take_every: Count = 1
     """Use every n-th image."""
-    frames_per_second: Rate
+    frames_per_second: Rate = 25.0
     """Frame rate after `take_every`."""
-    scene_threshold: PositiveFloat | None
+    scene_threshold: PositiveFloat | None = 3.0
     """Split sequences at cuts. 3 works for most footage; a higher threshold finds fewer cuts. null = no cuts."""
-    ignore_flashes: bool = False
-    """Do not take a flash for a cut, nor the next image of an animation that holds each for several frames."""
     cut_bars: bool = False
     """Cut off black bars that all frames of a sequence have."""
     skip_fades: bool = False
     """Leave out empty frames, fades from and to them, and title cards."""
-    skip_controls: bool = False
-    """Guess in each run that folders such as depth/ and normals/ are maps, and not sequences. `maps` replaces it."""
+    skip_controls: bool = True
+    """Leave out folders such as depth/ and normals/ that are maps of other folders. `footage` replaces this guess."""
     masks: bool = False
     """Whether `labels` has a black-and-white mask for each class of a frame, in place of one label image."""
     background: Annotated[int, Field(ge=0, le=254)] | None = None
     """Id of the class of all pixels that nobody has marked. A label image without any other class counts as missing."""
-    use_numbers: bool = False
+    use_numbers: bool = True
     """The numbers in file names count frames. They pair frames and labels, and no clip crosses a gap in them.
     Label images without a frame are left out, and so are frames without a label image, if `labels_cover` is `all`."""
     sequences: str | None = None
@@ -110,8 +109,9 @@ class Frames(OwnFiles):
     """How the label images are read; null = it is guessed for each sequence, and objects are not read."""
     shapes: Literal["coco", "yolo"] | None = None
     """`labels` has outlines in this format, in place of label images."""
-    confidence_and_track: bool = False
-    """Each YOLO line ends with a confidence and a track id. false = its last two numbers are a point of the outline."""
+    confidence_and_track: bool | None = None
+    """Each YOLO line ends with a confidence and a track id. false = its last two numbers are a point of the outline.
+    null = the lines of each sequence decide."""
     objects_tracked: bool = False
     """Whether a number in the labels means the same object in all frames. false = the stage `instances` assigns new
     ids."""

@@ -21,7 +21,7 @@ class Metric:
     key: str
     """The name in metrics.json."""
     label: str
-    """The name on the web pages."""
+    """The same name in words, for pages and the terminal."""
     better: Literal["lower", "higher", "near 1"]
     """Which values are better."""
     sentence: str
@@ -44,7 +44,7 @@ class Metric:
     enough: int = 0
     """Fewer samples get a warning."""
     is_main: bool = False
-    """Whether a run prints it at its end, as it does those that were asked for."""
+    """Whether `dvc metrics show` lists it."""
     recorded: dict[str, Any] = field(default_factory=dict)
     """What its values depend on. `test` in metrics.json has these, the size of the frames and the number of samples."""
 
@@ -61,7 +61,7 @@ class Metric:
 METRICS = (  # the most important first
     Metric(
         "dino_frechet",
-        "DINOv2 Fréchet distance",
+        "DINO Fréchet",
         "lower",
         "How unreal the frames look to DINOv2. A plausible window in another place is no error, but a blank wall is.",
         "realism:dino_frechet",
@@ -70,7 +70,7 @@ METRICS = (  # the most important first
     ),
     Metric(
         "resnet_distance",
-        "distance",
+        "ResNet distance",
         "lower",
         "How different the frames look to a trained network, ResNet-50. 0: the same.",
         "default_scores:distances",
@@ -87,7 +87,7 @@ METRICS = (  # the most important first
     ),
     Metric(
         "flow_distance",
-        "motion distance",
+        "flow distance",
         "lower",
         "How different the movements are. 0: the same. 1: a still image.",
         "default_scores:distances",
@@ -113,7 +113,7 @@ METRICS = (  # the most important first
     ),
     Metric(
         "change_flicker",
-        "flicker of the edit",
+        "change flicker",
         "lower",
         "How much the edit itself changes from frame to frame.",
         when="elsewhere",
@@ -225,19 +225,19 @@ METRICS = (  # the most important first
         pool="map_scores:correct_share",
         weights="mediapipe-*",
         enough=30,
-        recorded={"network": "MediaPipe, 17 keypoints", "threshold": 0.05},
+        recorded={"network": "DETR and MediaPipe, 17 keypoints", "threshold": 0.05},
     ),
     # Scores of older releases, by HED, a network that finds edges.
     Metric(
         "perceptual_distance",
-        "distance (HED)",
+        "perceptual distance",
         "lower",
         "How different the frames look to the network HED. 0: the same.",
         when="elsewhere",
     ),
     Metric(
         "motion_distance",
-        "motion distance (HED)",
+        "motion distance",
         "lower",
         "The same for the changes between frames. A still image has 1. "
         "Good video can have more, if its details differ.",
@@ -249,6 +249,8 @@ OPTIONAL = [metric.key for metric in METRICS if metric.when == "if asked"]
 
 FAKE = "fake"
 """The method of videos that `vid2vid score` compares with the real ones."""
+TRAINING_FOOTAGE = "training footage"
+"""`test.footage` in metrics.json, if all test clips were trained on."""
 REAL = "real"
 """The method whose videos are the real ones. Its scores show the best possible values."""
 

@@ -106,10 +106,8 @@ class Generator(Section):
         return files
 
     def arguments(self) -> dict[str, Any]:
-        """Returns the network's arguments. Leaves out the newer ones when they are off."""
-        newer = ("residual", "grey", "computed_motion")
-        off = [name for name in newer if not getattr(self, name)]
-        return self.model_dump(exclude={*CUSTOM_SETTINGS, "reference", *off})
+        """Returns the network's arguments."""
+        return self.model_dump(exclude={*CUSTOM_SETTINGS, "reference"})
 
     @model_validator(mode="after")
     def _each_alone_cannot_warp(self) -> "Generator":

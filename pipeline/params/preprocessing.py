@@ -3,7 +3,7 @@
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal, get_args
 
-from pydantic import Field, NonNegativeFloat, PositiveFloat, model_validator
+from pydantic import Field, NonNegativeFloat, PositiveFloat
 
 from pipeline.params.section import Ascending, Count, CountOrZero, Few, Fraction, Pixels, Section, Size
 
@@ -35,7 +35,7 @@ class SegmentationModel(Section):
     folder that `save_pretrained` of transformers has written. Only its classes that occur in the dataset are used."""
     backbone_weights: str | None
     """For DeepLabV3, the path or name of the weights to start from: a classifier with the same backbone, of torchvision
-    or timm, or a DeepLabV3. `resnet50.a1_in1k` is on the Hugging Face hub. null = random weights.
+    or timm, or a DeepLabV3. `resnet50.a1_in1k` is on the Hugging Face hub. null or the default = random weights.
     `fine`, `fine_dinov2` and `efficientnet_lite0` take only `efficientnet_lite0.ra_in1k`, which is on the hub.
     Otherwise, they use Google's weights from a Python package."""
     enlarge: PositiveFloat
@@ -76,15 +76,6 @@ class SegmentationModel(Section):
     def efficientnet(self) -> str:
         """The name of the weights of the frozen EfficientNet-Lite0, for the architectures that have one."""
         return HUB_EFFICIENTNET if self.backbone_weights == HUB_EFFICIENTNET else GOOGLE_EFFICIENTNET
-
-    @model_validator(mode="after")
-    def _backbone_fits(self) -> "SegmentationModel":
-        if self.backbone_weights == HUB_EFFICIENTNET and self.architecture in DEEPLABV3:
-            raise ValueError(
-                f"backbone_weights {HUB_EFFICIENTNET} does not fit {self.architecture}: "
-                "choose weights that `vid2vid weights list` shows for it, or null"
-            )
-        return self
 
 
 class Backend(Section):

@@ -1,4 +1,5 @@
 # The settings that `vid2vid new --task` writes: see "Change a recipe" in CONTRIBUTING.md.
+# They are merged with the defaults of the project, and only those that differ are written.
 # Values that depend on the footage, such as its resolution, are chosen in pipeline/project/.
 
 # How much footage a dataset uses. `Budget` in pipeline/project/recipes.py explains the fields.
@@ -20,13 +21,6 @@ overlays:
   # 1. Budgets. Single frames come first, which is the fastest way to good images.
   # Discriminators then sharpen them, and sequences come last.
 
-  all:
-    train:
-      discriminators_see: features
-      mobilenet_weights: mobilenetv2_100.ra_in1k
-      generator: {flow_from_maps: true}
-      weights: {image_gan: 0.5, temporal_warp: 10.0}
-      save_every: 100  # saving takes as long as a step on a single frame
   quick:
     train:
       earlier_phases:
@@ -50,6 +44,8 @@ overlays:
   gpu, not application:
     train:
       generator: {width: 64}
+  application:  # it needs all frames that it has planned
+    clips: {max_repeated: null}
 
   # 2. Tasks
 
@@ -73,10 +69,9 @@ overlays:
       generator: {warping: false, flow_from_maps: false}  # the background does not move
     tables: {methods: [vid2vid, pix2pix_hd, covst]}
   person, not application:
-    pose: {backend: detr_mediapipe, track_hands: true, skip_confirmed: true}
+    pose: {backend: detr_mediapipe}
     train:
       generator: {foreground: true}
-    evaluate: {pck_backend: detr_mediapipe}
   street, real_edges:
     edges: {backend: canny}
 
@@ -86,7 +81,7 @@ overlays:
     train: {optimizer: muon}
   labels, not other_trainer:
     train:  # objects that users draw can stand anywhere
-      augmentation: {flip: 0.5, add_things: 12, whole_things: true}
+      augmentation: {flip: 0.5, add_things: 12}
   labels, real_edges, not other_trainer:
     train:  # objects that users draw have no edges
       augmentation: {drop_edges: 0.3}
@@ -94,7 +89,6 @@ overlays:
     evaluate: {metrics: [dino_frechet]}
   ground_truth:
     segmentation_model: {architecture: fine_dinov2, backbone_weights: efficientnet_lite0.ra_in1k}
-    instances: {match_synonyms: true}
     segmentation: {votes: 6}  # more take longer, and gain little on CamVid
   dense_labels:
     segmentation: {backend: given}  # the segmentation model labels only new videos
@@ -104,7 +98,7 @@ overlays:
     segmentation_model: {label_every: 1}
     segmentation: {keep_given: true, fill_unlabelled: true}
   clustered_labels:
-    segmentation_model: {architecture: dinov2, join_kinds: true}
+    segmentation_model: {architecture: dinov2}
     segmentation: {batch_size: 16, options: {light_lines: true}}  # DINOv2 sees a third of the frames of a large batch
   pretrained_labels:
     segmentation: {batch_size: 16}
@@ -310,11 +304,66 @@ overlays:
   other_trainer, person:
     pose: {missing: keep, people: all}
   other_trainer, dense_labels:
-    segmentation_model: {architecture: null, backbone_weights: null}
+    segmentation_model: {architecture: null}
   diffusion:
-    clips: {storage: video, skip_short: true}
+    clips: {storage: video, video_format: 1, skip_short: true}  # exports copy these files
   diffusion, person:
     pose: {skeleton: dwpose}
   diffusion, not given_instances:  # instances have no control video, and no other map needs optical flow
     instances: {backend: null}
     optical_flow: {backend: null}
+
+# The comments beside the values that `new` derives from the footage, by a pattern of their names.
+comments:
+  source.frames_per_second: the rate that was found or assumed; null = that of each video
+  source.scene_threshold: for finding cuts; null = the footage has none
+  source.test_frames: held out at the end of each training sequence
+  source.sequences: the split of each sequence, which you can edit
+  source.group_by: the part of a path that names a group, such as a speaker
+  source.test_groups: held out, also their later sequences
+  source.cut_bars: the footage has black bars, or was only sampled
+  source.skip_fades: the footage has fades or empty frames, or was only sampled
+  source.single_pass: the footage is long, so it is read only once
+  source.footage: the files that are footage
+  source.maps: the files of the maps that were found or named
+  source.last_frames: these targets are longer than their inputs
+  source.offsets: these inputs start this many frames later than their targets
+  source.frame_range: the frames that show the person
+  source.cut_out: one shot from one place, so the real background is kept
+  source.frames: the folder in which the images were found
+  source.labels: the folder in which the labels were found
+  source.label_suffix: how the names of the label files end
+  source.labels_cover: whether all frames have labels, or some
+  source.gif_labels: the labels are GIF files
+  source.shapes: the labels are outlines in these files
+  source.masks: the labels are masks of objects
+  source.background: the class of the pixels that no mask or outline covers
+  source.palette: the classes of the labels
+  source.packing: how the label images store classes and objects
+  source.no_instance: the value of the background in the instance images
+  source.divide_by_lists: the published lists divide the sequences
+  source.stills: the images are no videos, so their motion is simulated
+  source.single_images: the download lacks the paper's sequences
+  clips.width: from the size of the footage, within the budget or as asked for
+  clips.height: from the shape of the footage, or as asked for
+  clips.frames: of a training clip, which must fit into a shot
+  clips.stride: a training clip for this many frames, which keeps long footage within the budget
+  clips.max_test_frames: scored in each test sequence, not in all together
+  clips.max_left_out: the share of sequences that may be unusable, a little above what was found
+  clips.fit_to_shots: the footage was only sampled, so its shots may be shorter than a clip
+  clips.same_orientation: upright and wide videos are not mixed
+  clips.storage: video takes a tenth of the space of lossless frames
+  clips.filters: they drop clips that are unlike a sample of the footage
+  clips.full_size: of the results, from the size of the footage
+  clips.reference_every: so that the model's real frames cover the footage
+  segmentation*.max_side: labels are predicted at the generator's size, which is faster
+  instances.min_pixels: grows with the area of the frames
+  extra_maps.*.meaning: what the values of its files are
+  extra_maps.*.range: the values of black and white in its files
+  extra_maps.*.options.as_shown: the input is ordinary footage
+  extra_maps.*.options.clip_stuck: the input has 16 bits, as from a sensor with stuck pixels
+  train.generator.grey: the footage has no colour
+  train.generator.residual: the input resembles the target
+  train.refiner.coarse_side: the shorter side of the generator's frames; null = the input replaces them
+  train.refiner.input_scale: from the sizes of input and target
+  synthesize.footage_size: inference crops such videos as the clips were cropped

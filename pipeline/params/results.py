@@ -58,8 +58,8 @@ class Evaluate(Section):
     """null = no video FID, except by `vid2vid score --fid`."""
     metrics: Annotated[list[str], AfterValidator(checked_metrics)] = Field(default=[])
     """Further scores, such as [ssim, lpips, fvd]: see docs/reference/scores.md."""
-    pck_backend: Literal["mediapipe", "detr_mediapipe"] = "mediapipe"
-    """The pose backend with which `pck` finds people. `mediapipe` also finds them in animals and things."""
+
+    retired = frozenset({"pck_backend"})
 
     def asked_metrics(self) -> list[Metric]:
         return [BY_KEY[key] for key in self.metrics]

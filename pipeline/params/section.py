@@ -44,6 +44,16 @@ class Section(BaseModel):
     not_in_key: ClassVar[frozenset[str]] = frozenset()
     """Fields that do not change the result. They are not part of its key in the store."""
 
+    retired: ClassVar[frozenset[str]] = frozenset()
+    """Former settings, which stored projects and models still name. They are ignored."""
+
+    @model_validator(mode="before")
+    @classmethod
+    def _without_retired(cls, values: Any) -> Any:
+        if cls.retired and isinstance(values, dict):
+            return {name: value for name, value in values.items() if name not in cls.retired}
+        return values
+
     @model_validator(mode="after")
     def _has_no_misread_text(self) -> "Section":
         for name, value in vars(self).items():

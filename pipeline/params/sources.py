@@ -19,22 +19,22 @@ class SampleStreet(Section):
     """The built-in rendered street. Needs no files."""
 
     kind: Literal["sample_street"]
-    city: CountOrZero | Annotated[list[CountOrZero], Field(min_length=1)]
+    city: CountOrZero | Annotated[list[CountOrZero], Field(min_length=1)] = 3
     """Random seed for the colours, facades, light and weather of the whole dataset. With a list, clips take turns."""
-    seed: CountOrZero
+    seed: CountOrZero = 1
     """Random seed for the streets."""
-    width: Pixels
-    height: Pixels
+    width: Pixels = 256
+    height: Pixels = 128
     """Size of the rendered frames, before they are scaled to the size of the clips."""
-    train_clips: Many
-    train_frames: Many
-    test_clips: Many
-    test_frames: Many
-    long_frames: Annotated[int, Field(ge=0, le=10_000)]
+    train_clips: Many = 10
+    train_frames: Many = 30
+    test_clips: Many = 1
+    test_frames: Many = 30
+    long_frames: Annotated[int, Field(ge=0, le=10_000)] = 0
     """Length of an additional long test clip; 0 = none."""
-    strides: list[Count]
+    strides: list[Count] = [1, 3]  # noqa: RUF012  # pydantic copies it
     """Optical flow is stored from each frame to the one k frames earlier, for each k in this list."""
-    frames_per_second: Count
+    frames_per_second: Count = 15
 
 
 class Paired(Section):
@@ -42,12 +42,13 @@ class Paired(Section):
 
     kind: Literal["paired"]
     path: str
-    palette: str | None
+    palette: str | None = None
     """Name of a built-in palette or path of a palette file; required if there are label maps."""
-    test_frames: CountOrZero
-    """Number of frames for testing at the end of each sequence in the `train_` folders."""
-    frames_per_second: Rate
-    use_numbers: bool = False
+    test_frames: CountOrZero | Literal["end"] | None = None
+    """Number of frames for testing at the end of each sequence in the `train_` folders.
+    `end` = a fifth. null = the first run writes 0 if there are `test_` folders, and otherwise `end`."""
+    frames_per_second: Rate = 25.0
+    use_numbers: bool = True
     """The numbers in file names count frames. They pair the files, and no clip crosses a gap in them.
     Frames that lack a file are left out. false = files are paired by their order."""
     no_instance: Literal[0, 255] = 255
@@ -81,8 +82,6 @@ class Apolloscape(Section):
 Source = SampleStreet | Frames | Videos | FaceForensics | Paired | Cityscapes | Apolloscape | Edit
 _SOURCE_BY_KIND = {get_args(source.model_fields["kind"].annotation)[0]: source for source in get_args(Source)}
 SOURCE_KINDS = list(_SOURCE_BY_KIND)
-KINDS_WITH_READING = [kind for kind, source in _SOURCE_BY_KIND.items() if "reading" in source.model_fields]
-"""The kinds of sources that have the setting `source.reading`."""
 
 
 def raw_path(source: Source) -> Path | None:

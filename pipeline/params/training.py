@@ -165,8 +165,9 @@ class Train(PhaseSettings):
     """Fraction of sequences that start without past frames, as in synthesis. The others start from real frames."""
     augmentation: Augmentation
     ema_decay: Annotated[float, Field(ge=0, lt=1)]
-    """The result is an exponential moving average of the generator's weights with this decay; 0 = no average.
-    It begins with the first step, so a short training needs a lower decay."""
+    """The result is an exponential moving average of the generator's weights with this decay; 0 = no average."""
+    ema_debias: bool = False
+    """Correct the average for its start, as Adam does. false = the first step keeps a share of `ema_decay ** steps`."""
     validation: TrainingValidation
     checkpoints: Checkpoints
     save_every: Count
@@ -287,6 +288,8 @@ class Train(PhaseSettings):
         fields = super().key_fields()
         if not self.initial_weights:
             fields.pop("initial_channels", None)
+        if not self.ema_decay:
+            fields.pop("ema_debias", None)
         fields["losses"] = {name: loss.key_fields() for name, loss in self.losses.items() if loss.weight}
         if not fields["losses"]:
             del fields["losses"]
@@ -300,7 +303,12 @@ class Train(PhaseSettings):
 
     def own_files(self) -> dict[str, Path]:
         """Returns the custom generator and losses, by their names in params.yaml."""
-        return self.generator.own_files() | {loss.file: loss.path for loss in self.own_terms().values()}
+        return self.generator.own_files() | self.loss_files()
+
+    def loss_files(self) -> dict[str, Path]:
+        """Returns the custom losses, and the files that they import."""
+        files = {loss.file: loss.path for loss in self.own_terms().values()}
+        return files | {name: one for file in files.values() for name, one in user_code.tracked_imports(file).items()}
 
     def own_hashes(self) -> dict[str, str]:
         """Returns the sha256 of each of `own_files`."""

@@ -29,6 +29,7 @@ from pipeline.project import (
     new_from_footage,
     new_from_pairs,
     storage,
+    typed_entries,
 )
 from pipeline.project.choices import Choices
 from pipeline.runtime import log
@@ -44,6 +45,8 @@ def copy_entry(
 ) -> None:
     """Adds a dataset with the settings of the entry `like`. GPU_ENTRIES are adapted to the number of GPUs."""
     gpus = machine.training_gpus(replace_single_gpu=True) if like in GPU_ENTRIES else 0
+    if like in load(paths.PARAMS).incomplete():
+        typed_entries.register(like)
     all_params = load(paths.PARAMS)
     if path and not path.expanduser().exists():
         raise InputError(f"{path}: no such folder or file")

@@ -1,6 +1,7 @@
 """The command `vid2vid check DATASET`: looks for files and settings that the stages would refuse."""
 
 from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from itertools import product
 from pathlib import Path
 from typing import NamedTuple
@@ -8,19 +9,21 @@ from typing import NamedTuple
 from pipeline import params, paths
 from pipeline.engine import absent_footage, extra_maps, raw_scan
 from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, size_changes, split_leaks
+from pipeline.engine.needed_weights import section_names
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import all_up_to
 from pipeline.engine.trial import check_backends
 from pipeline.errors import BadFootage, InputError, prefix_name, with_unit
 from pipeline.params.extra_maps import INPUT
-from pipeline.params.file import load
+from pipeline.params.file import Params, load
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.clip_count import PlannedSequence, plan_sequences
 from pipeline.preprocessing.clips.sources import SourceSequence, cityscapes, find_sequences
-from pipeline.project import pair_checks
+from pipeline.project import pair_checks, typed_entries
+from pipeline.runtime.graphs import reachable
 
 SHOWN = 10
-"""The number of problems that are listed."""
+"""The number of problems that `vid2vid new` lists."""
 
 
 class _FileCheck(NamedTuple):
@@ -30,15 +33,53 @@ class _FileCheck(NamedTuple):
 
 
 def run(dataset: str, backends: bool = False) -> int:
-    """Prints the problems and the number of sequences. Returns the exit status: 1 if there are problems.
+    """Prints the problems of files, and the number of sequences. Returns the exit status: 1 if there are problems.
 
-    With `backends`, it then tries each backend on a few frames.
+    Raises InputError with all other problems: wrong settings, and missing footage, weights and libraries.
+    With `backends`, it also tries each backend on a few frames.
     """
-    scanned = raw_scan.scan(dataset)
+    typed_entries.register(dataset)
     all_params = load(paths.PARAMS)
-    entry = all_params.entry(dataset)
-    if absent_footage.is_absent(dataset, entry):
-        raise InputError(f"`check` looks at the footage: without it, try `vid2vid run {dataset} --dry` or `--trial`")
+    if dataset not in all_params.datasets():
+        all_params.require(dataset)
+    entry, problems = all_params.examine(dataset)
+    if entry is None:
+        raise InputError("\n".join(problems))
+    is_only_data = entry.model_type == "maps" and not entry.optical_flow.backend
+    targets = ["dataset"] if is_only_data else all_up_to("report")
+    status = 0
+    if not problems:  # wrong settings cannot tell how to read the files
+        if absent_footage.is_absent(dataset, entry):
+            raise InputError(
+                f"`check` looks at the footage: without it, try `vid2vid run {dataset} --dry` or `--trial`"
+            )
+        with _collecting(problems):
+            status = _check_files(dataset, all_params, backends=backends)
+        with _collecting(problems):
+            preflight.check(STAGES["clips"], dataset, all_params, targets)
+    if not problems:
+        return status
+    # The preflight stops at some problems, and does not begin with wrong settings.
+    for section in section_names(reachable(targets, lambda name: STAGES[name].reads()), entry):
+        with _collecting(problems):
+            for line in preflight.missing_for_section(dataset, entry, section):
+                if line not in "\n".join(problems):
+                    problems.append(f"{dataset} still needs: {line}")
+    raise InputError("\n".join(problems))
+
+
+@contextmanager
+def _collecting(problems: list[str]) -> Iterator[None]:
+    """Adds an InputError of the block to `problems`, unless it is there."""
+    try:
+        yield
+    except InputError as error:
+        if str(error) not in problems:
+            problems.append(str(error))
+
+
+def _check_files(dataset: str, all_params: Params, *, backends: bool) -> int:
+    scanned, entry = raw_scan.scan(dataset), all_params.entry(dataset)
     sizes = {row["path"]: row["bytes"] for row in scanned}
     hashes = {row["path"]: row["sha256"] for row in scanned}
     with_copies = find_sequences(entry.source, sorted(sizes))
@@ -46,7 +87,7 @@ def run(dataset: str, backends: bool = False) -> int:
     given = extra_maps.find_given_maps(entry, list(sizes))
     used = _used_files(sequences, given)
     found = _find_problems(entry, sequences, given, empty={file for file in used if sizes[file] == 0})
-    _print_lines(_first_problems(found.problems))
+    _print_lines(found.problems)
     file_roles.show(entry, sequences, sorted(sizes))
     count = with_unit(len(sequences), "sequence")
     print(f"{count}, from {len(used)} of {len(sizes)} files" if sizes else count)
@@ -59,8 +100,6 @@ def run(dataset: str, backends: bool = False) -> int:
     _print_lines(pair_checks.alignment_warnings([files for (name, _), files in given.items() if name == INPUT]))
     if backends and found.usable and check_backends.run(dataset, all_params, list(sizes), found.usable).show():
         return 1
-    is_only_data = entry.model_type == "maps" and not entry.optical_flow.backend
-    preflight.check(STAGES["clips"], dataset, all_params, ["dataset"] if is_only_data else all_up_to("report"))
     return 1 if found.problems else 0
 
 

@@ -50,8 +50,8 @@ def _with_test_sequences(draft: Draft, defaults: params.Clips, budget: Budget) -
         _, limit = _held_out(draft, amount)
     else:
         limit = _limit_of_budget(draft)
-        if limit and clips.spread:
-            limit = max(limit, clips.frames)
+    if limit and not (amount and clips.spread):
+        limit = max(limit, clips.frames)
     return clips.model_copy(update={"max_test_frames": limit})
 
 
@@ -61,6 +61,7 @@ def _with_test_ends(draft: Draft, defaults: params.Clips, budget: Budget) -> tup
     if not (amount := _scored_amount(draft)):
         clips, test_frames = choose_clips_and_test_frames(draft.footage, budget, defaults, length)
         limit = _limit_of_pixels(draft, len(draft.footage))
+        limit = max(limit, clips.frames) if limit else None  # a test clip is at least as long as a training clip
         is_exceeded = limit and test_frames > limit
         return clips.model_copy(update={"max_test_frames": limit if is_exceeded else None}), test_frames
     share = budget.test_share if amount.frames in (None, ALL_FRAMES) else 0.5

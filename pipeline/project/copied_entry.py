@@ -5,7 +5,7 @@ from typing import Any
 
 import numpy as np
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import palettes, patterns
 from pipeline.io.annotations.instance_files import find_background_id
@@ -132,8 +132,6 @@ def footage_patterns(source: params.Frames | params.VideoFiles, path: Path) -> d
     settings: dict[str, Any] = {"footage": [], "maps": {}} if source.footage else {}
     if isinstance(source, params.Videos) and path.is_dir():
         return settings | file_patterns.settings_for_videos(path, files, filter_videos(path, files), Choices())
-    if isinstance(source, params.FaceForensics) and path.is_dir():
-        settings["skip_controls"] = True
     return settings
 
 
@@ -142,7 +140,7 @@ def split_settings(name: str, source: params.Frames | params.VideoFiles, clip_fr
 
     The table of the entry is for other files.
     """
-    rows = _published_rows(source)
+    rows = published_rows(source)
     choice = _groups(source, [row.sequence for row in rows])
     split: dict[str, Any] = {}
     if not source.splits:
@@ -157,9 +155,9 @@ def split_settings(name: str, source: params.Frames | params.VideoFiles, clip_fr
     return _test_settings(source, table, clip_frames, has_test_sequences=has_test) | grouping
 
 
-def _published_rows(source: params.Frames | params.VideoFiles) -> list[SequenceRow]:
+def published_rows(source: params.Frames | params.VideoFiles) -> list[SequenceRow]:
     """Returns a row for each sequence, with the split that it was published in."""
-    path = Path(source.path)
+    path = paths.raw(source.path)
     root, files = raw_files.root(path), raw_files.names(path)
     if isinstance(source, params.Frames):
         return _rows_of_image_folders(source, root, files)
@@ -196,7 +194,7 @@ def _test_settings(
 
 
 def _groups(source: params.Frames | params.VideoFiles, paths: list[str]) -> GroupChoice | None:
-    """Returns how a copy chooses groups. It holds some out if the entry does, by its pattern if that suits."""
+    """Returns how a copy chooses groups. It takes the pattern of the entry, if that suits."""
     pattern = source.group_by or ""
     if not (all(groups.follows(path, pattern) for path in paths) and len(groups.by_group(paths, pattern)) > 1):
         pattern = ""
@@ -205,8 +203,11 @@ def _groups(source: params.Frames | params.VideoFiles, paths: list[str]) -> Grou
         num_tested = sequence_table.count_split(table, "test") if table and Path(table).is_file() else PLANNED_WINDOWS
         usual = GroupChoice(pattern).within(BUDGETS["gpu"].test_frames)
         return GroupChoice(pattern, max_tested=max(usual.max_tested or 0, num_tested))
-    has_share = isinstance(source, params.FaceForensics) and source.test_share and source.folders == ["."]
-    return GroupChoice(pattern, least_groups=None) if has_share else None
+    if isinstance(source, params.FaceForensics) and source.test_share:
+        return GroupChoice(pattern, least_groups=None) if source.folders == ["."] else None
+    names_tests = source.test_sequences if isinstance(source, params.Frames) else getattr(source, "test_videos", ())
+    needs_tests = (source.test_frames != 0 or source.sequences) and not (names_tests or getattr(source, "stills", None))
+    return GroupChoice(pattern, max_tested=PLANNED_WINDOWS) if needs_tests else None
 
 
 def _max_ends(source: params.Frames | params.VideoFiles, choice: GroupChoice | None) -> int | None:

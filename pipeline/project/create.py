@@ -7,11 +7,11 @@ import subprocess
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.engine.stages import STAGES
+from pipeline.engine import versions
 from pipeline.errors import InputError
+from pipeline.io import outputs
 from pipeline.io.images.files import IMAGES
 from pipeline.io.video.files import COMMON, VIDEOS
-from pipeline.preprocessing.backends import raised_versions
 from pipeline.project import machine, stage_files
 from pipeline.runtime import log
 
@@ -125,20 +125,17 @@ def new_params() -> str:
     defaults = before_datasets[before_datasets.index("\nmachine:") + 1 :]
     for name, number in {"threads": machine.threads(), "workers": machine.workers()}.items():
         defaults = re.sub(rf"(?m)^  {name}: \d+", f"  {name}: {number}", defaults, count=1)
-    versions = "".join(f"  {name}: {version}\n" for name, version in installed_versions().items())
+    lines = "".join(f"  {name}: {version}\n" for name, version in versions.installed().items())
     section_of_versions = (
         "# Versions of the stages, by which DVC knows what is out of date. "
-        f"`vid2vid update` raises them.\nversions:\n{versions}"
+        f"`vid2vid update` raises them.\nversions:\n{lines}"
     )
     return PARAMS_BEGINNING + defaults + section_of_versions
-
-
-def installed_versions() -> dict[str, int]:
-    return {name: stage.version for name, stage in STAGES.items()} | raised_versions()
 
 
 def _add_lines(path: Path, lines: tuple[str, ...]) -> None:
     old = path.read_text(encoding="utf-8") if path.exists() else ""
     missing = [line for line in lines if line not in old.splitlines()]
     if missing:
-        path.write_text("\n".join([*old.splitlines(), *missing, ""]), encoding="utf-8")
+        with outputs.replacing(path) as new:
+            new.write_text("\n".join([*old.splitlines(), *missing, ""]), encoding="utf-8")

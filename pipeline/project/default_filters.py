@@ -84,7 +84,7 @@ def _measure(draft: Draft, pictures: list[Picture], rate: str) -> dict[str, floa
     if isinstance(draft.source, params.FaceForensics):
         side = resolution.face_side(pictures, len(pictures), draft.source)
         return {"upscaling": max(1.0, max(draft.resolution.size) / side)} if side else {}
-    meter = ClipMeter(len(pictures), rate, normalize_contrast=True)
+    meter = ClipMeter(len(pictures), rate)
     for _ in meter.measuring(map(SourceFrame, pictures)):
         pass
     return meter.statistics()

@@ -5,7 +5,6 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.params.file import load, merge
-from pipeline.params.phases import RefinerTraining
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence
 from pipeline.project import machine, recipes
 from pipeline.project.choices import ALL_FRAMES, Choices
@@ -64,8 +63,6 @@ class Draft:
         settings = merge(recipes.settings_for({self.task.name, *self.tags}), self.sections)
         if refiner := settings["train"].get("refiner"):
             refiner["crop"] = min(refiner["crop"], *self.resolution.size)
-            # `dvc exp run -S` only changes settings that are listed
-            settings["train"]["refiner"] = RefinerTraining(**refiner).model_dump()
         if crop := settings["train"].get("augmentation", {}).get("crop"):
             settings["train"]["augmentation"]["crop"] = [*map(min, crop, self.resolution.size)]
         if self.uses_gpus and not self.is_application:

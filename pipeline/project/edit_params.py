@@ -1,22 +1,29 @@
-"""Sets values in params.yaml. All other text stays: comments, quotes, anchors, indentation and line ends."""
+"""Changes params.yaml. Comments, quotes, anchors and line ends stay; the indentation becomes that of the release."""
 
-import re
-from collections.abc import Callable
+import shutil
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from copy import deepcopy
+from functools import reduce
 from io import StringIO
-from textwrap import indent
+from operator import getitem
+from pathlib import Path
+from tempfile import TemporaryDirectory
 from typing import Any
 
 from ruamel.yaml import YAML
 from ruamel.yaml.anchor import Anchor
 from ruamel.yaml.comments import Comment, CommentedMap, CommentedSeq, Format
-from ruamel.yaml.nodes import MappingNode
+from ruamel.yaml.error import CommentMark
 from ruamel.yaml.representer import RoundTripRepresenter
+from ruamel.yaml.tokens import CommentToken
 
 from pipeline import paths
 from pipeline.errors import InputError, one_line
 from pipeline.io import outputs
 from pipeline.io.store import Store
 from pipeline.params import yaml_file
+from pipeline.params.file import Params, parse
 
 
 class _Representer(RoundTripRepresenter):
@@ -26,79 +33,110 @@ class _Representer(RoundTripRepresenter):
 _Representer.add_representer(type(None), lambda self, _: self.represent_scalar("tag:yaml.org,2002:null", "null"))
 
 
-def edit(change: Callable[[str], str]) -> None:
-    """Replaces the text of the file by `change(text)`.
+@contextmanager
+def editing(then: Callable[[], None] = lambda: None) -> Iterator[CommentedMap]:
+    """Yields the content of the file, and writes it at the end of the block if it has changed.
 
-    Several processes take turns. After an error, the file is as before.
+    `then` is called after that, to change what depends on the file.
+    Several processes take turns. After an error, also in `then`, the file is as before.
     """
     try:
         with Store(paths.store()).locked(str(paths.PARAMS.resolve())):
             text, encoding = yaml_file.text_and_encoding(paths.PARAMS)
-            with outputs.replacing(paths.PARAMS) as new:
-                new.write_bytes(change(text).encode(encoding))
+            values = yaml_file.values(text, paths.PARAMS)
+            content = _load(text)
+            before = _dump(content)
+            yield content
+            if (after := _dump(content)) == before:
+                return
+            if yaml_file.values(before, paths.PARAMS) != values:
+                raise InputError(f"{paths.PARAMS} cannot be changed without changing other values: edit the file")
+            with _restored_after_error(paths.PARAMS):
+                with outputs.replacing(paths.PARAMS) as new:
+                    new.write_text(after, encoding, newline="\r\n" if "\r\n" in text else "\n")
+                then()
     except OSError as error:
         raise InputError(f"{paths.PARAMS} cannot be changed: {one_line(error)}") from None
 
 
-def put(text: str, section: str, name: str, value: Any) -> str:
-    """Sets `section.name`. A new name is written above the others, in their style."""
-    before = yaml_file.values(text, paths.PARAMS)
-    old = before.get(section) or {}
-    try:
-        changed = _replace(text, section, name, value) if name in old else _add(text, section, name, value)
-        succeeded = yaml_file.values(changed, paths.PARAMS) == {**before, section: {**old, name: value}}
-    except (InputError, KeyError):
-        succeeded = False
-    if not succeeded:  # for example, because the section is an alias
-        raise InputError(
-            f"{paths.PARAMS}: cannot set {section}.{name} alone, because of the form of `{section}`: edit the file"
-        )
-    return changed
+@contextmanager
+def _restored_after_error(file: Path) -> Iterator[None]:
+    """Keeps a copy during the block, because a full disk may allow only a rename afterwards."""
+    with TemporaryDirectory(dir=file.absolute().parent, prefix=outputs.UNFINISHED) as folder:
+        before = Path(shutil.copy(file, folder))
+        try:
+            yield
+        except BaseException:
+            if file.read_bytes() != before.read_bytes():
+                shutil.move(before, file.resolve())
+            raise
 
 
-def put_nested(text: str, parents: list[str], name: str, value: Any) -> str:
-    """Sets a value in the mapping that `parents` lead to. It is written in one line."""
-    expected = wanted = yaml_file.values(text, paths.PARAMS)
-    try:
-        node = _compose(text)
-        for parent in parents:
-            wanted[parent] = dict(wanted[parent])  # an alias must not change, too
-            node, wanted = _nodes_by_name(node)[parent][1], wanted[parent]
-        wanted[name] = value
-        changed = _put_line(text, node, name, _format_in_one_line(name, value))
-        if yaml_file.values(changed, paths.PARAMS) == expected:
-            return changed
-    except (InputError, KeyError):
-        pass
-    raise InputError(
-        f"{paths.PARAMS}: cannot set {'.'.join([*parents, name])} alone, because of the form of that entry: "
-        "edit the file"
-    )
+def parsed(content: CommentedMap) -> Params:
+    """Returns the settings that the file will have, to check them before it is written."""
+    return parse(_dump(content), paths.PARAMS)
 
 
-def _put_line(text: str, mapping: Any, name: str, line: str) -> str:
-    """Replaces the entry `name` of a mapping's node by `line`, or adds the line after its last entry."""
-    if name in _nodes_by_name(mapping):
-        key, old = _nodes_by_name(mapping)[name]
-        return text[: key.start_mark.index] + line + text[_end_index(old) :]
-    if mapping.flow_style:
-        end = _end_index(mapping.value[-1][1])
-        return f"{text[:end]}, {line}{text[end:]}"
-    line_end = re.compile(r"\r?\n|$").search(text, _end_index(mapping))
-    assert line_end
-    newline = line_end[0] or "\n"
-    indentation = " " * mapping.value[0][0].start_mark.column
-    return text[: line_end.start()] + newline + indentation + line + text[line_end.start() :]
+def put(
+    content: CommentedMap,
+    place: list[str],
+    value: Any,
+    *,
+    first: bool = False,
+    inherited: bool = False,
+    comment: str = "",
+) -> None:
+    """Sets the value that the names in `place` lead to, and no other: a mapping that an alias shares is copied.
 
-
-def _end_index(node: Any) -> int:
-    """Returns where a node ends in the text.
-
-    The end mark of a block is of no use: it lies beyond the comments that follow it.
+    Missing mappings are created. A plain dict or list is written in one line.
+    `first`: a new name stands above the others, not below them.
+    `inherited`: mappings that merge one on the way by `<<` get the value, too.
     """
-    if isinstance(node.value, list) and not node.flow_style:
-        return _end_index(node.value[-1][1] if isinstance(node, MappingNode) else node.value[-1])
-    return int(node.end_mark.index)
+    mapping = content
+    for name in place[:-1]:
+        if not (isinstance(mapping.get(name), dict) and mapping[name]):
+            _set(mapping, name, CommentedMap())
+        elif name not in dict(mapping.non_merged_items()) or _is_shared(mapping[name], content, merges=not inherited):
+            mapping[name] = _expand_aliases(mapping[name])
+        mapping = mapping[name]
+    if first and mapping and place[-1] not in mapping:
+        mapping.insert(0, place[-1], value)
+        _add_lines_after(mapping, place[-1], "\n")
+    else:
+        _set(mapping, place[-1], value)
+    if comment:
+        for depth in range(1, len(place)):  # a comment cannot stand in brackets
+            _as_block(reduce(getitem, place[: depth - 1], content), place[depth - 1])
+        lines = _take_lines_after(mapping, place[-1])
+        mapping.yaml_add_eol_comment(f"{comment}\n{lines}", place[-1], column=0)
+
+
+def _as_block(parent: CommentedMap, name: str) -> None:
+    if parent[name].fa.flow_style():
+        lines = _take_lines_after(parent, name)
+        parent.ca.items.pop(name, None)
+        parent[name].fa.set_block_style()
+        _add_lines_after(parent, name, lines)
+
+
+def remove(mapping: CommentedMap, name: str) -> None:
+    """Removes a setting with the comment in its line. The comment above the next setting stays."""
+    own = [key for key, _ in mapping.non_merged_items()]
+    if name in own:
+        lines, before = _take_lines_after(mapping, name), own[: own.index(name)]
+        del mapping[name]
+        mapping.ca.items.pop(name, None)
+        if before:
+            _add_lines_after(mapping, before[-1], lines)
+
+
+def _set(mapping: CommentedMap, name: str, value: Any) -> None:
+    """Sets a value. The comment above the next setting stays there."""
+    own = [key for key, _ in mapping.non_merged_items()]
+    last = name if name in own else next(reversed(own), None)
+    lines = _take_lines_after(mapping, last) if last else ""
+    mapping[name] = _load(yaml_file.in_one_line(value)) if type(value) in (dict, list) else value
+    _add_lines_after(mapping, name, lines)
 
 
 def copy_entry(text: str, sections: list[str], name: str) -> CommentedMap:
@@ -106,13 +144,69 @@ def copy_entry(text: str, sections: list[str], name: str) -> CommentedMap:
 
     Aliases become their values.
     """
-    top_level = _nodes_by_name(_compose(text))
-    section = next(
-        section for section in sections if section in top_level and name in _nodes_by_name(top_level[section][1])
-    )
-    end = _nodes_by_name(top_level[section][1])[name][1].end_mark.index
-    without_next_comment = re.sub(r"(\n[ \r]*(#.*)?)+(\n *)$", r"\3", text[:end]) + text[end:]
-    return _expand_aliases(YAML().load(without_next_comment)[section][name])
+    content = _load(text)
+    entries = next(content[section] for section in sections if name in (content.get(section) or {}))
+    _take_lines_after(entries, name)
+    return _expand_aliases(entries[name])
+
+
+def _load(text: str) -> Any:
+    yaml = YAML()
+    yaml.preserve_quotes = True
+    content = yaml.load(text.replace("\r\n", "\n"))
+    for collection in _collections(content):
+        collection.anchor.always_dump = bool(collection.anchor.value)  # otherwise, an unused anchor is dropped
+    return content
+
+
+def _dump(content: CommentedMap) -> str:
+    yaml, text = YAML(), StringIO()
+    yaml.Representer, yaml.width = _Representer, yaml_file.NO_WRAPPING
+    yaml.indent(mapping=2, sequence=4, offset=2)
+    yaml.dump(content, text)
+    return text.getvalue()
+
+
+def _is_shared(mapping: CommentedMap, content: CommentedMap, *, merges: bool) -> bool:
+    return sum(other is mapping for other in _collections(content, merges=merges)) > 1
+
+
+def _collections(value: Any, *, merges: bool = True) -> Iterator[CommentedMap | CommentedSeq]:
+    """Yields all mappings and lists in `value`, once for each use. `merges`: also those behind `<<`."""
+    if isinstance(value, CommentedMap | CommentedSeq):
+        yield value
+        children: Any = value
+        if isinstance(value, CommentedMap):
+            children = [*(value.merge if merges else ()), *dict(value.non_merged_items()).values()]
+        for child in children:
+            yield from _collections(child, merges=merges)
+
+
+def _end_comment(parent: Any, key: Any) -> tuple[list[Any], int]:
+    """Returns the list and the index at which ruamel.yaml keeps the comment after the last line of `parent[key]`."""
+    value = parent[key]
+    if isinstance(value, CommentedMap | CommentedSeq) and not value.fa.flow_style():
+        keys = list(dict(value.non_merged_items()) if isinstance(value, dict) else range(len(value)))
+        if keys:
+            return _end_comment(value, keys[-1])
+    return parent.ca.items.setdefault(key, [None] * 4), 2 if isinstance(parent, dict) else 0
+
+
+def _take_lines_after(mapping: CommentedMap, name: str) -> str:
+    """Removes and returns the comments and empty lines below a value. They are about what follows."""
+    comments, index = _end_comment(mapping, name)
+    if not comments[index]:
+        return ""
+    in_line, _, below = comments[index].value.partition("\n")
+    comments[index] = CommentToken(f"{in_line}\n", comments[index].start_mark) if in_line else None
+    return str(below)
+
+
+def _add_lines_after(mapping: CommentedMap, name: str, lines: str) -> None:
+    if lines:
+        comments, index = _end_comment(mapping, name)
+        old = comments[index] or CommentToken("\n", CommentMark(0))
+        comments[index] = CommentToken(old.value + lines, old.start_mark)
 
 
 def _expand_aliases(value: Any) -> Any:
@@ -125,74 +219,6 @@ def _expand_aliases(value: Any) -> Any:
         copy = CommentedMap({key: _expand_aliases(item) for key, item in value.items()})
     else:
         copy = CommentedSeq(map(_expand_aliases, value))
-    setattr(copy, Comment.attrib, value.ca)
-    setattr(copy, Format.attrib, value.fa)
+    setattr(copy, Comment.attrib, deepcopy(value.ca))
+    setattr(copy, Format.attrib, deepcopy(value.fa))
     return copy
-
-
-def _replace(text: str, section: str, name: str, value: str | int) -> str:
-    _, old = _nodes_by_name(_nodes_by_name(_compose(text))[section][1])[name]
-    return f"{text[: old.start_mark.index]}{value}{text[old.end_mark.index :]}"
-
-
-def _add(text: str, section: str, name: str, value: Any) -> str:
-    newline = "\r\n" if "\r\n" in text else "\n"
-    root = _compose(text)
-    if section not in _nodes_by_name(root):
-        place = root.value[0][0].start_mark.index if root.flow_style else root.end_mark.index
-        line_end = "" if text[:place].endswith("\n") else newline
-        empty = f"{section}: {{}}, " if root.flow_style else f"{line_end}{newline}{section}: {{}}{newline}"
-        text = text[:place] + empty + text[place:]
-        root = _compose(text)
-
-    key, old = _nodes_by_name(root)[section]
-    before, after = text[: old.start_mark.index], text[old.end_mark.index :]
-    others = old.value if isinstance(old, MappingNode) else []
-    if others and old.flow_style:
-        first = others[0][0].start_mark.index
-        return f"{text[:first]}{_format_in_one_line(name, value)}, {text[first:]}"
-    if root.flow_style:
-        return f"{before.rstrip(' ')} {{{_format_in_one_line(name, value)}}}{after}"
-    if not others:  # {} or null
-        text = before.rstrip(" ") + after
-    if "\n" not in text[key.end_mark.index :]:
-        text += newline
-    place = text.index("\n", key.end_mark.index) + 1
-    lines = _format_as_block(name, value, _column(root, old), key.start_mark.column)
-    if others:
-        lines += "\n"
-    return text[:place] + lines.replace("\n", newline) + text[place:]
-
-
-def _column(root: MappingNode, section: Any) -> int:
-    """Returns the column in which the names of the section begin. If it is empty, uses that of another section."""
-    blocks = [
-        node
-        for node in (section, *(value for _, value in root.value))
-        if isinstance(node, MappingNode) and not node.flow_style
-    ]
-    return blocks[0].value[0][0].start_mark.column if blocks else root.start_mark.column + 2
-
-
-def _format_as_block(name: str, value: Any, column: int, outer: int) -> str:
-    """Formats an entry on lines of its own that begin at this column. `outer` is the column of its section."""
-    yaml, text, step = YAML(), StringIO(), column - outer
-    yaml.Representer, yaml.width = _Representer, yaml_file.NO_WRAPPING
-    yaml.indent(mapping=step, sequence=step + 2, offset=step)
-    yaml.dump({"section": {name: value}}, text)
-    return indent(text.getvalue().split("\n", 1)[1], " " * outer)
-
-
-def _format_in_one_line(name: str, value: Any) -> str:
-    plain = YAML(typ="safe").load(_format_as_block(name, value, 2, 0))
-    return yaml_file.in_one_line(plain).removeprefix("{").removesuffix("}")
-
-
-def _compose(text: str) -> MappingNode:
-    """Returns the nodes of the file, which know their places in the text."""
-    return YAML(typ="safe").compose(text)
-
-
-def _nodes_by_name(node: Any) -> dict[str, tuple[Any, Any]]:
-    """Returns name -> nodes of the name and of its value. A node that is no mapping has none."""
-    return {key.value: (key, value) for key, value in node.value} if isinstance(node, MappingNode) else {}

@@ -5,7 +5,7 @@ from math import ceil
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.engine.checks import duplicates, preflight
+from pipeline.engine.checks import duplicates
 from pipeline.errors import InputError
 from pipeline.io import captions
 from pipeline.io.file_order import frames_after_gaps
@@ -69,8 +69,6 @@ def make_draft(
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
     files = raw_files.names(path)
-    if choices.caption:
-        preflight.require_in_project(["captions"])
     source, left_out = footage_source.find(name, path, files, task, all_params, choices)
     if isinstance(source, params.Frames) and source.stills:
         source = source.model_copy(update={"stills": budget.limit_stills(source.stills)})

@@ -38,7 +38,7 @@ class GeneratorChoice:
         kind, size = None, (settings["clips"]["width"], settings["clips"]["height"])
         with suppress(InputError):  # the settings are not complete yet, so they may be refused
             kind = expected_kind(dataset, load(paths.PARAMS).with_dataset(dataset, settings), STAGES)
-        takes_reference = settings["train"]["generator"].get("reference", False)
+        takes_reference = settings["train"].get("generator", {}).get("reference", False)
         try:
             return generator_file.in_own_process(self.file, _inspect, self.file, kind, size, takes_reference)
         except InputError as error:

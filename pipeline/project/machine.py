@@ -3,9 +3,11 @@
 from math import ceil, sqrt
 from typing import Any
 
+from ruamel.yaml.comments import CommentedMap
+
 from pipeline import params, paths
 from pipeline.errors import InputError, with_unit
-from pipeline.params.file import load, parse
+from pipeline.params.file import load
 from pipeline.params.preprocessing import DEEPLABV3
 from pipeline.project import edit_params
 from pipeline.runtime import gpu_checks, log, nvidia_driver
@@ -48,21 +50,21 @@ def use_gpus(*, replace_single_gpu: bool = False, wanted: int | None = None) -> 
     `wanted`: the value of --gpus. If this machine has fewer, a notice names the settings for the one that has them.
     """
 
-    def change(text: str) -> str:
-        old = parse(text, paths.PARAMS).machine
+    def change(content: CommentedMap) -> None:
+        old = edit_params.parsed(content).machine
         if _may_choose_gpus(old, replace_single_gpu):
             is_default = old.workers == WORKERS_OF_CLONE
             num_workers = max(old.workers, gpus, workers() if is_default else 0)
             for name, value in {"device": "cuda", "devices": gpus, "workers": num_workers}.items():
                 if not is_overridden(name):
-                    text = edit_params.put(text, "machine", name, value)
-        return text
+                    edit_params.put(content, ["machine", name], value)
 
     present = count_gpus()
     gpus = min(present, wanted or present)
     before = load(paths.PARAMS).machine
     if gpus and not is_overridden("device"):  # other machines share params.yaml
-        edit_params.edit(change)
+        with edit_params.editing() as content:
+            change(content)
     now = load(paths.PARAMS).machine
     if now != before:
         notice(f"All datasets of this project now use {with_unit(now.devices, 'GPU')}: see machine in {paths.PARAMS}.")

@@ -8,20 +8,20 @@ from ruamel.yaml import YAML
 from ruamel.yaml.comments import CommentedMap
 
 from pipeline import params, paths
-from pipeline.engine import raw_scan
+from pipeline.engine import raw_scan, versions
 from pipeline.engine.cache import foreign_files
 from pipeline.engine.checkpoints.model_records import footage_hash
 from pipeline.engine.replacements import replacement_for
 from pipeline.errors import InputError, format_names, short_repr
 from pipeline.inference import provenance
 from pipeline.params import yaml_file
-from pipeline.params.file import Params, check_name, load, parse
+from pipeline.params.file import Params, check_name, load
 from pipeline.params.model_types import has_ability
 from pipeline.params.sources import raw_path
 from pipeline.preprocessing import backends
-from pipeline.preprocessing.clips import raw_files, repeats
+from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import find_sequences
-from pipeline.project import copied_entry, create, edit_params, machine, stage_files
+from pipeline.project import concise_entry, copied_entry, create, edit_params, machine, migration, stage_files
 from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice
 from pipeline.weights import hub
@@ -31,8 +31,6 @@ MAX_LEFT_OUT = 0.05
 
 CHECKPOINTS = 4
 """A new dataset keeps this many, spread over its training."""
-
-VideoSource = params.Videos | params.FaceForensics
 
 
 def run(
@@ -66,7 +64,7 @@ def run(
         machine.fit_training(entry, all_params.example(like), gpus)
     if gpus and in_catalog and all_params.example(like).train.precision == "bfloat16":
         machine.use_half_precision(entry, all_params.example(like), machine.half_precision())
-    _insert(name, entry, is_copy=not in_catalog)
+    _insert(name, entry, is_copy=not in_catalog, copied=all_params.entry(like).model_dump())
     if not weights_from and shares_labels:
         owner = entry["segmentation"]["weights_from"]
         notice(f"{name} shares the segmentation model of {owner}: for its own, set segmentation.weights_from to {name}")
@@ -135,14 +133,15 @@ def _set_footage(
     for setting in ("mask", "frame_range"):  # they are about the other video
         entry["source"].pop(setting, None)
     if is_new:
+        migration.drop_old_values(entry, [])
         entry["source"].pop("last_frames", None)
+        entry["source"].pop("offsets", None)
         (entry.get("captions") or {}).pop("corrections", None)
     if path.expanduser().is_dir() and copied.has_maps:
         entry["clips"] = entry.get("clips") or {}
         entry["clips"].setdefault("max_left_out", MAX_LEFT_OUT)
     if is_new and not copied.application:
         entry["clips"] = entry.get("clips") or {}
-        entry["clips"].setdefault("statistics", True)
         if (copied.clips.stride or copied.clips.max_test_frames) and not copied.clips.keep_rest:
             entry["clips"].setdefault("spread", True)
     if is_new and isinstance(source, params.Frames | params.VideoFiles):
@@ -152,8 +151,6 @@ def _set_footage(
     if is_new and isinstance(source, params.Cityscapes):
         for section, changes in copied_entry.cityscapes_settings(name, copied, paths.as_setting(path)).items():
             entry[section].update(changes)
-    if is_new and isinstance(source, params.VideoFiles):
-        source = _set_video_defaults(entry, source, is_application=bool(copied.application))
     if isinstance(source, params.Frames | params.Paired):
         moved = source.model_copy(update={"path": new_path})
         for section, changes in copied_entry.label_settings(moved, palette).items():
@@ -162,17 +159,6 @@ def _set_footage(
     if is_new and isinstance(source, params.Frames | params.VideoFiles):
         source = source.model_copy(update={"path": entry["source"]["path"]})
         entry["source"].update(copied_entry.split_settings(name, source, copied.clips.frames))
-
-
-def _set_video_defaults(entry: CommentedMap, source: VideoSource, *, is_application: bool) -> VideoSource:
-    """Adds the settings for new videos that `entry` lacks. Returns the source with them."""
-    newest = source.newest_reading()
-    missing = {setting: value for setting, value in newest.items() if setting not in entry["source"]}
-    entry["source"]["reading"] = missing["reading"] = params.READING
-    if not is_application:
-        entry["clips"] = entry.get("clips") or {}
-        entry["clips"].setdefault("max_repeated", repeats.FOR_ANIMATION)
-    return source.model_copy(update=missing)
 
 
 def pretrained_weights(weights_from: str | None, all_params: Params) -> str | None:
@@ -201,7 +187,7 @@ def add(name: str, settings: dict[str, Any], *, is_copy: bool = False) -> None:
     entry = YAML().load(text.getvalue())
     if settings["source"]["kind"] == "faceforensics":
         entry["source"].yaml_add_eol_comment("any videos, cropped to the face", "kind")
-    _insert(name, entry, is_copy=is_copy)
+    _insert(name, entry, is_copy=is_copy, copied=settings if is_copy else {})
 
 
 def add_from_model(name: str, path: Path | None, model: Path) -> None:
@@ -221,7 +207,7 @@ def add_from_model(name: str, path: Path | None, model: Path) -> None:
     settings["segmentation"].setdefault("weights_from", name)
     if not settings["train"]["start_from_nothing"]:
         settings["synthesize"] = {"first_frame": "given"}
-    add(name, settings, is_copy=True)
+    add(name, migration.entry_of_model(settings, record.get("versions", {}).get("vid2vid", "0.9")), is_copy=True)
     notice(f"{model} was trained with {provenance.summary(record)['versions']}")
     _warn_of_differences(name, path, model, record)
 
@@ -258,10 +244,12 @@ def require_path(dataset: str, path: Path | None) -> None:
     )
     if not was_wrong:
         raise InputError(f"{paths.PARAMS}: datasets.{dataset}.source.path is {current}, not {path}: change it there")
-    edit_params.edit(lambda text: edit_params.put_nested(text, ["datasets", dataset, "source"], "path", str(wanted)))
+    with edit_params.editing() as content:
+        edit_params.put(content, ["datasets", dataset, "source", "path"], str(wanted))
 
 
 def require_new(name: str, all_params: Params) -> None:
+    versions.require_updated(all_params)
     check_name(name, f"--name {short_repr(name)}")
     if name in all_params.datasets():
         raise InputError(f"{paths.PARAMS} already has a dataset {name}: edit it there, or choose another name")
@@ -271,36 +259,31 @@ def require_new(name: str, all_params: Params) -> None:
         foreign_files.require_none(dataset)
 
 
-def _insert(name: str, entry: CommentedMap, *, is_copy: bool = False) -> None:
+def _insert(name: str, entry: CommentedMap, *, is_copy: bool, copied: dict[str, Any]) -> None:
     """Adds an entry to `datasets`, unless it is wrong.
 
-    All sections are written, because `dvc exp run -S` cannot change missing ones.
     `is_copy`: the entry copies another dataset. It keeps the training settings, so that both share their results.
+    `copied`: the settings that the entry began with, which were not derived from its footage.
     """
     for section in params.SECTION_NAMES:
-        if section not in entry:
-            entry[section] = {}
+        if not isinstance(entry.get(section), CommentedMap):
+            entry[section] = CommentedMap(entry.get(section) or {})
         entry.move_to_end(section)
 
-    def change(text: str) -> str:
-        require_new(name, parse(text, paths.PARAMS))
-        added = parse(edit_params.put(text, "datasets", name, entry), paths.PARAMS).entry(name)
-        if has_ability(added.model_type, "tables") and "from_train" not in entry["tables"]:
-            entry["tables"].update(from_train=True, seeds=added.tables.with_first_seed(added.train.seed).seeds)
+    with edit_params.editing(then=stage_files.declare_datasets) as content:
+        require_new(name, edit_params.parsed(content))
+        edit_params.put(content, ["datasets", name], entry, first=True)
+        added = edit_params.parsed(content).entry(name)
         if not is_copy and has_ability(added.model_type, "saved_steps"):
-            _add_training_defaults(entry, added.train)
-        changed = edit_params.put(text, "datasets", name, entry)
-        parse(changed, paths.PARAMS).require(name)
-        return changed
-
-    edit_params.edit(change)
-    stage_files.declare_datasets()
+            _keep_checkpoints(entry, added.train)
+        concise_entry.explain_steps(entry["train"], added.train)
+        concise_entry.drop_defaults(entry, name, edit_params.parsed(content))
+        concise_entry.explain_derived(entry, copied)
+        edit_params.parsed(content).require(name)
     create.ignore_footage(load(paths.PARAMS).entry(name).source)
 
 
-def _add_training_defaults(entry: CommentedMap, train: params.Train) -> None:
-    """Adds the settings that only new datasets get, because they would retrain stored ones."""
-    entry["train"].setdefault("initial_channels", "by_name")
+def _keep_checkpoints(entry: CommentedMap, train: params.Train) -> None:
     if not train.checkpoints.keep:
         checkpoints = CommentedMap(every=max(1, int(float(f"{train.total_steps / CHECKPOINTS:.2g}"))), keep=CHECKPOINTS)
         checkpoints.fa.set_flow_style()

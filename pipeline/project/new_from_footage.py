@@ -144,7 +144,7 @@ def _entry(draft: Draft, plan: ClipPlan) -> Sections:
     entry = draft.settings()
     clips = plan.clips.model_copy(update=_tolerances(draft, plan))
     entry["source"] = plan.source.as_settings() | {"test_frames": plan.test_frames}
-    entry["clips"] = clips.model_dump(exclude_none=True, exclude_defaults=True) | entry["clips"]
+    entry["clips"] = clips.model_dump() | entry["clips"]
     if draft.budget.name == "gpu" and not draft.is_application:
         entry["train"]["precision"] = machine.half_precision()
     return entry
@@ -157,9 +157,8 @@ def _tolerances(draft: Draft, plan: ClipPlan) -> dict[str, Any]:
         unusable = len(plan.left_out) / (len(plan.left_out) + len(plan.by_sequence))
         unseen = UNSEEN_DAMAGE if _is_estimated(draft) else 0
         settings["max_left_out"] = min(1.0, round(unusable + unseen + new_dataset.MAX_LEFT_OUT, 2))
-    if not draft.is_application:  # an application needs all frames that it has planned
-        settings["max_repeated"] = repeats.FOR_TRAINERS if draft.choices.keeps_all else repeats.FOR_ANIMATION
-        settings["statistics"] = True
+    if draft.choices.keeps_all:
+        settings["max_repeated"] = repeats.FOR_TRAINERS
     return settings
 
 

@@ -8,8 +8,7 @@ import numpy as np
 from jaxtyping import Float
 
 from pipeline import params, paths
-from pipeline.engine.checks import preflight
-from pipeline.errors import InputError, with_unit
+from pipeline.errors import InputError, format_names, with_unit
 from pipeline.io.images.pixels import resized
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
@@ -50,10 +49,10 @@ def run(
     files = raw_files.names(root)
     layout = pair_layouts.find(root, files, inputs, targets)
     pair_checks.require_wide_range(root, [*layout.targets.values()])
-    preflight.require_in_project(["extra_maps"])
     choices = replace(choices or Choices(), footage=[layout.target_pattern], maps={INPUT: [layout.input_pattern]})
     draft = make_draft(name, path, "pairs", quick=quick, choices=choices)
     _drop_extra_targets(draft, files)
+    _align_in_time(draft, files)
     given_inputs = _find_inputs(draft, files)
     for given in track(given_inputs, "checking the inputs", len(given_inputs)):
         given.paired()  # raises InputError for another shape
@@ -67,7 +66,7 @@ def run(
     section = {"backend": "given", "options": options, "meaning": "picture"}
     draft.sections.setdefault("extra_maps", {})[INPUT] = section
     _choose_networks(draft, *_read_first_frames(draft, given_inputs))
-    first = next(given_inputs[0].paired().read([0], grey=False, name=INPUT, as_shown=as_shown))
+    first = next(given_inputs[0].paired().maps.read([0], grey=False, name=INPUT, as_shown=as_shown))
     if "range" not in section and first.dtype == np.uint16:
         options["clip_stuck"] = True
     add(draft)
@@ -129,6 +128,20 @@ def _drop_extra_targets(draft: Draft, files: list[str]) -> None:
             last_frames[name] = length - extra - 1
             draft.footage[name] = keep_frame_range(draft.footage[name], [0, last_frames[name]])
     draft.source = draft.source.model_copy(update={"last_frames": last_frames})
+
+
+def _align_in_time(draft: Draft, files: list[str]) -> None:
+    """Sets `source.offsets`, and leaves out the frames of the targets that then have no input."""
+    inputs = {given.sequence.name: given for given in _find_inputs(draft, files)}
+    offsets, last_frames = pair_checks.measure_offsets([*inputs.values()]), dict(draft.source.last_frames)
+    for name, offset in offsets.items():
+        last = inputs[name].paired().num_paired - 1 + min(0, offset)
+        if offset < 0:
+            last_frames[name] = last
+        draft.footage[name] = keep_frame_range(draft.footage[name], [max(0, offset), last])
+    if offsets:
+        notice(f"The inputs of {format_names([*offsets])} are shifted in time, so source.offsets aligns them.")
+    draft.source = draft.source.model_copy(update={"offsets": offsets, "last_frames": last_frames})
 
 
 def _find_inputs(draft: Draft, files: list[str]) -> list[GivenMap]:

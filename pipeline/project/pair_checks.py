@@ -8,7 +8,7 @@ from typing import TypeVar
 
 import numpy as np
 
-from pipeline.errors import InputError, format_names, with_unit
+from pipeline.errors import InputError, format_names
 from pipeline.io import ffmpeg_commands, video
 from pipeline.io.images.reading import white_level
 from pipeline.preprocessing.clips.given_maps import GivenMap
@@ -26,24 +26,56 @@ NARROW_RANGE = 0.1
 """A target that uses a smaller share of its scale has fewer than 26 grey levels in the 8-bit clips."""
 
 
+def measure_offsets(inputs: Sequence[GivenMap]) -> dict[str, int]:
+    """Returns `source.offsets`. If a pair of the sample has an offset, all pairs are measured."""
+    videos = _without_stacks(inputs)
+    if not any(map(_time_offset, _evenly_spaced(videos))):
+        return {}
+    measured = {given.sequence.name: _time_offset(given) for given in track(videos, "measuring offsets", len(videos))}
+    return {name: offset for name, offset in measured.items() if offset}
+
+
+def _time_offset(given: GivenMap) -> int:
+    with suppress(InputError):  # other checks report unreadable files
+        return alignment.time_offset(*_gradients(given))
+    return 0
+
+
+def _gradients(given: GivenMap) -> list[np.ndarray]:
+    return [np.array([*map(alignment.gradient_magnitude, side)]) for side in _read_frames(given)]
+
+
+def _without_stacks(inputs: Sequence[GivenMap]) -> list[GivenMap]:
+    return [given for given in inputs if "pages" not in given.sequence.parameters]
+
+
 def alignment_warnings(inputs: Sequence[GivenMap]) -> Iterator[str]:
-    """Yields a warning for each sampled pair with an offset in time, and for identical pairs and different views."""
-    sample = _evenly_spaced([given for given in inputs if "pages" not in given.sequence.parameters])  # no TIFF stacks
+    """Yields a warning for each sampled pair with an offset in time, and for identical pairs and different views.
+
+    Raises InputError if all are identical.
+    """
+    sample = _evenly_spaced(_without_stacks(inputs))
     identical, different = [], []
     for given in track(sample, "comparing inputs and targets", len(sample)):
         with suppress(InputError):  # other checks report unreadable files
             if all(map(np.array_equal, *_read_frames(given))):
                 identical.append(given.sequence.name)
                 continue
-            gradients = [np.array([*map(alignment.gradient_magnitude, side)]) for side in _read_frames(given)]
+            gradients = _gradients(given)
             if offset := alignment.time_offset(*gradients):
-                yield _offset_warning(given, offset)
+                name, total = given.sequence.name, offset + given.paired().offset
+                yield f"warning: the input of {name} is shifted in time: add {{{name}: {total}}} to source.offsets"
             elif alignment.views_differ(*gradients):
                 different.append(given.sequence.name)
+    if identical and len(identical) == len(sample):
+        raise InputError(
+            f"the input and the target of {format_names(identical)} are identical, so there is nothing to learn: "
+            "name different footage with --input and --target"
+        )
     if identical:
         yield (
             f"warning: the input and the target of {format_names(identical)} are identical "
-            f"({len(identical)} of {len(sample)} compared), so there is nothing to learn: check --input and --target"
+            f"({len(identical)} of {len(sample)} compared): check --input and --target"
         )
     if different:
         yield (
@@ -55,7 +87,7 @@ def alignment_warnings(inputs: Sequence[GivenMap]) -> Iterator[str]:
 def _read_frames(given: GivenMap) -> tuple[Iterator[Values], Iterator[Values]]:
     """Returns the inputs and the targets from the middle of a sequence."""
     pairs = given.paired()
-    start = max(0, pairs.num_paired - COMPARED_FRAMES) // 2
+    start = max(0, pairs.offset, (pairs.num_paired - COMPARED_FRAMES) // 2)
     frames = range(start, pairs.num_paired)[:COMPARED_FRAMES]
     targets, numbers = _open_target(given)
     return pairs.read(frames, grey=False, name=given.name), targets.read([numbers[t] for t in frames], grey=False)
@@ -67,22 +99,6 @@ def _open_target(given: GivenMap) -> tuple[MapFiles, Sequence[int]]:
     if not targets.video:
         return targets, range(len(targets))
     return targets, video.numbers_in_file(targets.files[0], given.sequence.parameters["frames_per_second"]).tolist()
-
-
-def _offset_warning(given: GivenMap, offset: int) -> str:
-    """Returns the warning for an input whose frame t shows the target's frame t + `offset`."""
-    input_numbers = [n for n in given.paired().numbers if n is not None][max(0, -offset) :]
-    target_numbers = _open_target(given)[1][max(0, offset) :]
-    last = min(len(input_numbers), len(target_numbers)) - 1
-    commands = []
-    for files, numbers in ((given.files, input_numbers), (given.sequence.files, target_numbers)):
-        trim = f"trim=start_frame={numbers[0]}:end_frame={numbers[last] + 1},setpts=PTS-STARTPTS"
-        commands.append(ffmpeg_commands.convert(given.root, files, trim, renumber=True))
-    when = f"{with_unit(abs(offset), 'frame')} {'later' if offset > 0 else 'earlier'}"
-    return (
-        f"warning: the input of {given.sequence.name} starts {when} than its target: "
-        f"trim both, and use the results in their place:{ffmpeg_commands.as_lines(commands)}"
-    )
 
 
 def require_wide_range(root: Path, targets: Sequence[Sequence[str]]) -> None:

@@ -17,7 +17,6 @@ Sections = dict[str, dict[str, Any]]
 BudgetName = Literal["quick", "cpu", "gpu"]
 Tag = Literal[
     BudgetName,
-    "all",  # every dataset
     "labels",  # the model learns from label maps
     "ground_truth",  # the user has labels: dense_labels, sparse_labels or stills
     "dense_labels",  # for every frame
@@ -76,13 +75,14 @@ class Budget:
 _DECLARED = yaml_file.read(CATALOG.with_name("recipes.yaml"))
 BUDGETS: dict[BudgetName, Budget] = {name: Budget(name=name, **limits) for name, limits in _DECLARED["budgets"].items()}
 OVERLAYS: dict[str, Sections] = _DECLARED["overlays"]
+COMMENTS: dict[str, str] = _DECLARED["comments"]
 
 
 def settings_for(tags: Collection[str], overlays: Mapping[str, Sections] = OVERLAYS) -> Sections:
     """Merges the overlays that match the tags and the task's name, at any depth. Later overlays win."""
 
     def holds(condition: str) -> bool:
-        has_tag = condition.removeprefix("not ") in {"all", *tags}
+        has_tag = condition.removeprefix("not ") in tags
         return not has_tag if condition.startswith("not ") else has_tag
 
     matching = [overlay for name, overlay in overlays.items() if all(map(holds, name.split(", ")))]

@@ -16,7 +16,7 @@ from pipeline.project.draft import Draft
 from pipeline.project.estimates import bytes_of_test_frame, expected_scoring_time
 from pipeline.project.frame_limit import frames_read
 from pipeline.project.raw_data import sequence_table
-from pipeline.project.raw_data.held_out_groups import MANY_GROUPS
+from pipeline.project.raw_data.held_out_groups import FEWEST_GROUPS
 from pipeline.project.scored_footage import FRAMES_FOR_FVD, MAX_BYTES, MAX_SHARE, NEEDED_WINDOWS, WINDOW, count_windows
 from pipeline.runtime.progress import as_bytes
 
@@ -37,7 +37,7 @@ def group_lines(entry: params.Entry, paths: Sequence[str], *, is_guessed: bool) 
         if is_guessed:
             yield "", "if a group is a camera, and not a person or a scene, choose other groups with --group-by"
     elif source.test_frames:
-        yield "", f"with fewer than {MANY_GROUPS}, none is held out, so the test frames show known scenes"
+        yield "", f"with fewer than {FEWEST_GROUPS}, none is held out, so the test frames show known scenes"
         yield "", f"--group-by '{source.group_by}' holds one out, and '*/{source.group_by}' names smaller groups"
 
 

@@ -16,11 +16,9 @@ from pipeline import params, paths
 from pipeline.engine.cache import file_hashes
 from pipeline.engine.cache.keys import machine_in_key
 from pipeline.engine.declaration import ALL_MAPS, Need, Stage
-from pipeline.engine.dvc_inputs import all_inputs, direct_inputs
 from pipeline.engine.stages import SCAN, STAGES
 from pipeline.errors import InputError
 from pipeline.io import dvc_lock, outputs
-from pipeline.older_releases.dvc_yaml import project_has_stage, project_tracks_manifests
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.preprocessing import backends
@@ -30,6 +28,8 @@ MODEL_OWNER = "${item.segmentation.weights_from}"
 PLOT_TEMPLATE = Path(".dvc/plots/losses.json")
 ANNOTATIONS = ("frozen", "desc", "meta")
 """The fields of a stage that a user may set."""
+OLD_PREVIEWS = f"reports/*/media/{paths.LAST_PREVIEW}"
+"""Release 0.17 has listed them as top-level plots, which `dvc exp save` commits to git."""
 
 BEGINNING = "# The stages of the pipeline, for every data set under `datasets` in params.yaml.\n"
 IN_PROJECT = "# `vid2vid update` rewrites them. It keeps `frozen`, and the stages and sections that you add.\n"
@@ -37,8 +37,6 @@ IN_CLONE = """\
 # Do not edit: `make dvc-yaml` writes this file from pipeline/engine/stages.py.
 #
 # `scan` notes raw files, edited code and versions. A stage that they do not affect finds its results in the store.
-#
-# `deps` lists only direct inputs. The parameters `manifests.*` track the others.
 #
 # DVC deletes the outputs of a stage before it runs the stage. `persist: true` keeps trained networks if it then fails.
 """
@@ -67,6 +65,10 @@ def _keep_additions(file: Path, content: Any) -> None:
             raise InputError(f"{file}: the name of your stage {name} is that of a stage of vid2vid: rename yours")
         else:
             content["stages"][name]["do"].update({key: stage["do"][key] for key in ANNOTATIONS if key in stage["do"]})
+    for preview in [plot for plot in old.get("plots") or () if Path(str(plot)).match(OLD_PREVIEWS)]:
+        old["plots"].remove(preview)
+    if not old.get("plots"):
+        old.pop("plots", None)
     for section, values in old.items():
         if isinstance(values, list):
             values += [value for value in content.get(section, []) if value not in values]
@@ -74,31 +76,24 @@ def _keep_additions(file: Path, content: Any) -> None:
 
 
 def declare_datasets() -> None:
-    """Lists the model of each dataset under `artifacts`, and its preview under `plots`. Neither has `foreach`."""
-    if not (project_tracks_manifests() and paths.PARAMS.is_file()):
+    """Lists the model of each dataset under `artifacts`, which has no `foreach`."""
+    if not (paths.DVC_YAML.is_file() and paths.PARAMS.is_file()):
         return
     content, names = _load(paths.DVC_YAML), load(paths.PARAMS).datasets()
-    artifacts, plots = content.get("artifacts") or {}, content.get("plots") or []
-    before = deepcopy((artifacts, plots))
+    artifacts = content.get("artifacts") or {}
+    before = deepcopy(artifacts)
     for removed in [name for name in artifacts if name not in names and artifacts[name] == _model_artifact(name)]:
         del artifacts[removed]
-        plots = [plot for plot in plots if plot != _preview(removed)]
     for name in names:
         if name[-1].isalnum():  # DVC rejects other names
             artifacts.setdefault(name, _model_artifact(name))
-        if _preview(name) not in plots:
-            plots.append(_preview(name))
-    if (artifacts, plots) != before:
-        content.update(artifacts=artifacts, plots=plots)
+    if artifacts != before:
+        content.update(artifacts=artifacts)
         _dump(content, paths.DVC_YAML)
 
 
 def _model_artifact(dataset: str) -> dict[str, str]:
     return {"path": paths.networks(paths.stage(dataset, "train")).as_posix(), "type": "model"}
-
-
-def _preview(dataset: str) -> str:
-    return (paths.stage(dataset, "report") / "media" / paths.LAST_PREVIEW).as_posix()
 
 
 def _round_trip() -> YAML:
@@ -157,18 +152,11 @@ def _scan_definition(in_checkout: bool) -> dict[str, Any]:
 
 def _stage_definition(stage: Stage, in_checkout: bool) -> dict[str, Any]:
     """Returns a stage. It depends on manifests, whose keys change with the results, so DVC need not read those."""
-    is_current = in_checkout or stage.dvc_file == paths.DVC_YAML or project_tracks_manifests()
-    inputs = [name for name in all_inputs(stage.name) if is_current or name == SCAN or project_has_stage(name)]
-    direct = direct_inputs(stage.name) if is_current else inputs
-    by_hash = [name for name in (*inputs, stage.name) if is_current and name not in direct]
+    inputs = [*([SCAN] if stage.reads_raw_files or Need.SPLIT_FACTS in stage.needs else []), *stage.reads()]
     fields = {
         "cmd": _command(stage.name, in_checkout),
-        "deps": sorted(dvc_lock.listing(_owner(name), name).as_posix() for name in direct),
-        "params": [
-            *_settings(stage),
-            *(() if in_checkout else _versions(stage)),
-            *_hashes(stage, by_hash, in_checkout),
-        ],
+        "deps": sorted(dvc_lock.listing(_owner(name), name).as_posix() for name in inputs),
+        "params": [*_settings(stage), *(() if in_checkout else _versions(stage)), _hashes(stage, in_checkout)],
         **_outputs(stage),
     }
     return {name: value for name, value in fields.items() if value}
@@ -188,6 +176,8 @@ def _settings(stage: Stage) -> list[str]:
     sections = [*stage.section_names(), *(["segmentation"] if stage.is_shared else [])]
     if Need.MODELS in stage.needs:  # its output cannot be a dependency
         sections.append("train_image_generator")
+    if Need.SPLIT_FACTS in stage.needs:
+        sections.append("source")
     if stage.has_notes:
         sections.append("dataset")
     defaults = [name for name in sections if name in params.SHARED_SECTIONS]
@@ -203,16 +193,11 @@ def _versions(stage: Stage) -> list[str]:
     return [f"versions.{name}" for name in (stage.name, *backend_names)]
 
 
-def _hashes(stage: Stage, manifests: list[str], in_checkout: bool) -> list[dict[str, list[str]]]:
-    """Returns what a stage tracks in the files of hashes. `manifests`: the stages that it tracks there."""
-    if stage.dvc_file != paths.DVC_YAML and not project_has_stage(SCAN):
-        return []
+def _hashes(stage: Stage, in_checkout: bool) -> dict[str, list[str]]:
+    """Returns what a stage tracks in the file of hashes."""
     sections = dict.fromkeys((stage.name, *(params.OPTIONAL_SECTIONS if ALL_MAPS in stage.inputs else ())))
     versions = [f"{file_hashes.VERSIONS}.{stage.name}"] if in_checkout else []
-    names = {DATASET: [*sections, file_hashes.CODE, *versions]}
-    for name in manifests:
-        names.setdefault(DATASET if name == stage.name else _owner(name), []).append(f"{dvc_lock.MANIFESTS}.{name}")
-    return [{paths.file_hashes(dataset).as_posix(): tracked} for dataset, tracked in names.items()]
+    return {paths.file_hashes(DATASET).as_posix(): [*sections, file_hashes.CODE, *versions]}
 
 
 def _outputs(stage: Stage) -> dict[str, list[Any]]:
@@ -235,6 +220,8 @@ def _outputs(stage: Stage) -> dict[str, list[Any]]:
         manifest, scores = output(paths.manifest(folder)), folder / "metrics.json"
         # With `persist`, DVC does not use its run cache, which would skip the command that writes the main scores.
         return {"outs": [manifest, output(scores, persist=True)]}
+    if stage.name == "report":
+        return {"outs": [output(folder)], "plots": [output(paths.plotted_preview(DATASET))]}
     in_git = [output(paths.clip_list(DATASET), cache=False)] if stage.per == "sequence" else []
     return {"outs": [output(folder), *in_git]}
 

@@ -33,7 +33,7 @@ def choose(settings: Sections, source: params.Source, task: Task, choices: Choic
     suits_video = isinstance(source, params.VideoFiles) and not task.learns_from_pairs
     if choices.storage == "lossless" or not (choices.storage or (is_large and suits_video)):
         return {}
-    changes: Sections = {"clips": {"storage": "video", "video_format": 2}}
+    changes: Sections = {"clips": {"storage": "video"}}
     if settings.get("optical_flow", {}).get("scale", 1) < 1:
         changes["optical_flow"] = {"store_scaled": True}
     return changes

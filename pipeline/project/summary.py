@@ -233,7 +233,8 @@ def _clip_lines(entry: params.Entry, planned: Mapping[str, Planned]) -> Lines:
         if num_tested < len(planned):
             of_each = f" of {num_tested} of the {len(planned)} sequences"
         yield "testing", f"{about}the last {entry.source.test_frames} frames{of_each}"
-        if p.max_test_frames and (scored := max(p.max_test_frames, p.frames)) < entry.source.test_frames:
+        held_out = entry.source.test_frames if isinstance(entry.source.test_frames, int) else 0
+        if p.max_test_frames and (scored := max(p.max_test_frames, p.frames)) < held_out:
             yield "", f"only the first {scored} of them are scored: to score all, remove clips.max_test_frames"
     elif count == len(clips):
         yield "testing", "none: only scores need it, see source.test_frames"

@@ -16,7 +16,7 @@ ROOT = paths.CHECKOUT
 
 OWN_PACKAGES = ("pipeline", "models", "vid2vid_apps")
 
-SETTINGS_READERS = {"pipeline.params", "pipeline.params.entry", "pipeline.params.entry_fields", "pipeline.params.file"}
+SETTINGS_READERS = {"pipeline.params", "pipeline.params.entry_fields", "pipeline.params.file"}
 """They read the settings, whose values are in the key. The modules that define the settings of a stage do count."""
 
 

@@ -7,8 +7,8 @@ import inspect
 import os
 import sys
 import traceback
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import chdir, contextmanager
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import chdir, contextmanager, suppress
 from contextvars import ContextVar
 from functools import cache, partial
 from pathlib import Path
@@ -17,7 +17,9 @@ from typing import Any
 
 from pipeline import paths
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory, one_line, prefix_name
+from pipeline.runtime._user_imports import find_imports
 from pipeline.runtime._user_modules import finder_for
+from pipeline.runtime.hashing import key_of
 
 GUIDE = "docs/guide/custom-code.md"
 MAX_FILES, MAX_BYTES = 10_000, 1_000_000_000
@@ -53,6 +55,24 @@ def list_files(path: Path) -> list[Path]:
 
 def hashes(files: Mapping[str, Path]) -> dict[str, str]:
     return {name: sha256(file) for name, file in files.items()}
+
+
+def tracked_imports(file: Path) -> dict[str, Path]:
+    """Returns the user's files that a loss or backend imports, by their paths. They count in cache keys.
+
+    Before 0.18, they did not. So there are none while all files are as `vid2vid update` has found them.
+    """
+    imports = {path.as_posix(): path for path in find_imports(file)}
+    with suppress(FileNotFoundError):
+        if imports and sha256_with(file, imports.values()) in paths.OLDER_IMPORTS.read_text().split():
+            return {}
+    return imports
+
+
+def sha256_with(file: Path, imports: Iterable[Path]) -> str:
+    """Returns one hash for a file and its imports. Without any, it is that of the file."""
+    imported = [*map(sha256, imports)]
+    return key_of({"file": sha256(file), "imports": imported}) if imported else sha256(file)
 
 
 @contextmanager

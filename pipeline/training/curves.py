@@ -12,7 +12,7 @@ PANEL_WIDTH, PANEL_HEIGHT = 180, 100
 """In pixels, with the text around a curve."""
 
 
-def loss_curves(losses: pd.DataFrame) -> list[dict[str, Any]]:
+def loss_curves(losses: pd.DataFrame, *, from_zero: bool = True) -> list[dict[str, Any]]:
     """Returns each loss term as the points of an SVG polyline in a square of 100 x 100.
 
     Infinite and missing values are left out.
@@ -22,12 +22,11 @@ def loss_curves(losses: pd.DataFrame) -> list[dict[str, Any]]:
         known = losses[np.isfinite(losses[term].astype(float))]
         if len(known):
             steps, values = known["step"], known[term]
-            top, bottom = max(values.max(), 1e-6), min(values.min(), 0.0)
-            x, y = 100 * steps / steps.max(), 100 * (top - values) / (top - bottom)
+            bottom = min(values.min(), 0.0) if from_zero else values.min()
+            top = max(values.max(), bottom + 1e-6)
+            x, y = 100 * steps / losses["step"].max(), 100 * (top - values) / (top - bottom)
             points = " ".join(f"{a:.1f},{b:.1f}" for a, b in zip(x, y, strict=True))
-            curves.append(
-                {"term": term, "points": points, "highest": top, "last": values.iloc[-1], "last_step": steps.iloc[-1]}
-            )
+            curves.append({"term": term, "points": points, "lowest": bottom, "highest": top, "last": values.iloc[-1]})
     return curves
 
 

@@ -44,7 +44,7 @@ def check_options(p: params.Train) -> None:
 
 def build_terms(p: params.Train, device: torch.device) -> list[OwnTerm]:
     """Calls `build` of each file. The random numbers of the training do not depend on them."""
-    user_code.require_unedited({loss.file: loss.path for loss in p.own_terms().values()})
+    user_code.require_unedited(p.loss_files())
     terms = []
     for name, loss in p.own_terms().items():
         with torch.random.fork_rng(devices=[]):

@@ -119,7 +119,7 @@ def _build_trainer(
     devices.average_gradients(discriminators.parameters())
     if p.compile:
         _compile(generator, discriminators, perceptual)
-    average = _moving_average(generator, p.ema_decay) if p.ema_decay else None
+    average = _moving_average(generator, p) if p.ema_decay else None
     optimizer, scheduler = _generator_optimizer(generator, p)
     optimizers = {"generator": optimizer}
     if discriminators:
@@ -144,12 +144,20 @@ def reseed_custom_losses(p: params.Train, devices: Devices) -> None:
         torch.manual_seed(np.random.SeedSequence([p.seed, devices.rank]).generate_state(1).item())
 
 
-def _moving_average(generator: FrameGenerator, decay: float) -> AveragedModel:
+def _moving_average(generator: FrameGenerator, p: params.Train) -> AveragedModel:
+    def update(averaged: Any, current: Any, num_averaged: Any) -> None:
+        """With `ema_debias`, step k of n has the weight (1 - d) * d ** (n - k) / (1 - d ** n)."""
+        decay = p.ema_decay
+        if p.ema_debias:  # `num_averaged` is a copy on the GPU, for which the process would wait
+            decay = 1 - (1 - decay) / (1 - decay ** (int(average.n_averaged) + 1))
+        get_ema_multi_avg_fn(max(0.0, decay))(averaged, current, num_averaged)  # type: ignore[no-untyped-call]
+
     for layer in generator.modules():  # weight_norm keeps a computed weight, which deepcopy refuses
         computed = {name: x for name, x in vars(layer).items() if isinstance(x, torch.Tensor) and not x.is_leaf}
         vars(layer).update({name: x.detach() for name, x in computed.items()})
     with as_input_error("train.ema_decay needs a generator that deepcopy can copy: set it to 0"):
-        return AveragedModel(generator, multi_avg_fn=get_ema_multi_avg_fn(decay))  # type: ignore[no-untyped-call]
+        average: AveragedModel = AveragedModel(generator, multi_avg_fn=update)
+    return average
 
 
 def _generator_optimizer(
@@ -167,10 +175,10 @@ def _generator_optimizer(
 def warn_of_slow_average(p: params.Train) -> None:
     """Warns if the moving average of the generator or the refiner would keep much of its first step."""
     for steps in (min(p.generator_steps, p.last_step), p.last_step - p.generator_steps):
-        if steps > 0 and (share := p.ema_decay**steps) > MAX_FIRST_STEP_SHARE:
+        if steps > 0 and not p.ema_debias and (share := p.ema_decay**steps) > MAX_FIRST_STEP_SHARE:
             notice(
                 f"train.ema_decay is {p.ema_decay}, too high for {steps} steps: "
-                f"{share:.0%} of the result will be the weights of the first step"
+                f"{share:.0%} of the result will be the weights of the first step, unless train.ema_debias is true"
             )
 
 

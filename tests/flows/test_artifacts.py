@@ -100,7 +100,7 @@ def test_scores_are_shown_even_if_they_are_up_to_date(
     monkeypatch.chdir(tmp_path)
     evaluate = Target("evaluate", "a")
     evaluate.folder.mkdir(parents=True)
-    scores = {"vid2vid": {"psnr": 14.0763, "fvd": 1234.5}, "real": {"psnr": None, "fvd": 0.0}, "test": {"clips": 2}}
+    scores = {"vid2vid": {"psnr": 14.0763, "fvd": 1234.5}, "real": {"psnr": None, "fvd": 0.0}, "test": {"frames": 2}}
     (evaluate.folder / "metrics.json").write_text(json.dumps(scores))
     run, _ = new_run()
     monkeypatch.setenv(environment.CLIENT_PASSWORD, server.password)  # a thread has no temporary settings
@@ -111,6 +111,6 @@ def test_scores_are_shown_even_if_they_are_up_to_date(
     (table,) = (artifact for artifact in artifacts_of(run) if artifact.key == "scores-a")
     assert table.type == "table"
     assert json.loads(table.data) == [
-        {"score": "PSNR ↑", "vid2vid": "14.1", "real video": "–"},
-        {"score": "FVD ↓", "vid2vid": "1234", "real video": "0"},
+        {"score": "PSNR ↑", "vid2vid": "14.08 *", "real video (ground truth)": "–"},
+        {"score": "FVD ↓", "vid2vid": "1234 *", "real video (ground truth)": "0"},
     ]

@@ -10,11 +10,12 @@ import pandas as pd
 import pytest
 from PIL import Image
 
-from flows.experiments import Experiment, _sequence_groups
-from pipeline import params, paths
+from flows.experiments import Experiment
+from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.commands.score import other_methods
 from pipeline.commands.score.pairing_check import PairingOptions
+from pipeline.engine.checks.split_leaks import sequence_groups
 from pipeline.errors import InputError
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.io import arrays
@@ -51,9 +52,8 @@ def test_our_own_frames_reproduce_the_scores_of_the_report(capsys):
     assert clip_scores("base")["frames"].equals(stored["frames"] - 3)
     assert clip_scores("copy first frame")["frames"].tolist() == clip_scores("base")["frames"].tolist()
 
-    main(
-        ["score", "data/base/clips", "data/base/synthesize", "--only", "sharpness", "--offset", "0", "--out", "scored"]
-    )
+    options = ["--only", "sharpness", "--offset", "0", "--common-frames"]  # training clips have no partners
+    main(["score", "data/base/clips", "data/base/synthesize", *options, "--out", "scored"])
     of_score, of_report = (
         json.loads(Path(f"{out}/metrics.json").read_text()) for out in ("scored", "data/base/evaluate")
     )
@@ -90,15 +90,16 @@ def save_with_a_copy(label, offset, start):
             visualize.save(Path(f"{label}/{clip.name}/{number}.png"), clip.rgb(max(t, 0)) ^ (1 if t == start else 16))
 
 
-def test_the_advice_removes_a_copied_frame_after_an_offset(capsys):
+def test_all_methods_skip_a_copied_frame_after_an_offset(capsys):
     main(["scan", "base"])
     save_with_a_copy("a", offset=2, start=2)
     save_with_a_copy("b", offset=0, start=0)
     command = "compare base a=a b=b --offset a=2 --offset b=0"
-    text = printed(capsys, command)
-    assert "add --given-frames 3" in text and "scores of a include 1 copied real frame" in text
+    text = printed(capsys, f"{command} --given-frames 0")
+    assert "scores of a include 1 copied real frame" in text
     assert "scores of b include" not in text  # the offset of a skips that copy
-    assert "copied" not in printed(capsys, f"{command} --given-frames 3")
+    assert "copied real" not in printed(capsys, command)
+    assert clip_scores("a")["frames"].tolist() == clip_scores("base")["frames"].tolist()
     assert clip_scores("a")["psnr"].to_numpy() == pytest.approx(20 * np.log10(255 / 16), abs=1e-3)
 
 
@@ -170,12 +171,24 @@ def test_a_short_or_missing_video_is_named():
     assert not Path("reports/base.compare").exists()
 
 
-def test_further_videos_of_a_clip_are_named(capsys):
+def test_common_frames_shortens_the_clips_of_all_methods():
+    first, *others = save_own_frames()
+    for folder in others:
+        shutil.rmtree(folder)
+    for file in first.glob("*.png"):
+        if int(file.stem) >= 4:
+            file.unlink()
+    main(["compare", "base", "other=results", "--common-frames"])
+    scores = pd.read_csv("reports/base.compare/clip_scores.csv")
+    assert scores["frames"].tolist() == [4, 4] and scores["psnr"].nunique() == 1
+
+
+def test_several_videos_of_a_clip_are_refused():
     for name in ("results/run", "results/walk", "results/walk_out", "results/catwalk", "both/a/walk", "both/b/walk"):
         for t in range(2):
             visualize.save(Path(f"{name}/{t}.png"), np.zeros((16, 16, 3), np.uint8))
-    other_methods._find_results("other", Path("results"), ["run", "walk"])
-    assert "not scored: walk_out; if" in capsys.readouterr().err
+    with pytest.raises(InputError, match="to choose among walk.* walk_out, name a subfolder"):
+        other_methods._find_results("other", Path("results"), ["run", "walk"])
     with pytest.raises(InputError, match="to choose among a/walk.* b/walk, name a subfolder"):
         other_methods._find_results("other", Path("both"), ["walk"])
 
@@ -193,7 +206,7 @@ def test_a_video_begins_like_its_export_where_frames_show_nobody(exported):
 
 @pytest.mark.parametrize(("like", "suffix"), [("videos", ".mp4"), ("camvid", "/0.png")])
 def test_groups_are_known_without_the_footage(like, suffix):
-    changes = {"path": "absent", "group_by": "{group}", "reading": params.READING, "frames": ".", "labels": None}
+    changes = {"path": "absent", "group_by": "{group}", "frames": ".", "labels": None}
     source = load(paths.PARAMS).example(like).source.model_copy(update=changes)
-    groups = _sequence_groups(source, [f"{name}{suffix}" for name in ("a b/1", "a b/2", "c/1")])
+    groups = sequence_groups(source, [f"{name}{suffix}" for name in ("a b/1", "a b/2", "c/1")])
     assert groups == {"a_b-1": "a b", "a_b-2": "a b", "c-1": "c"}

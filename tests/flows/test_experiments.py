@@ -8,9 +8,9 @@ import pandas as pd
 import pytest
 from tensorboard.backend.event_processing.event_accumulator import EventAccumulator
 
+from flows.experiments import open_revision
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.engine import runner
 from pipeline.evaluation.report.score_table import TableRow, as_lines
 from pipeline.params.file import load
 from pipeline.project import create
@@ -54,7 +54,10 @@ def test_an_older_model_keeps_its_scores_and_has_an_unknown_record(capsys):
     card = Path("shared/README.md").read_text()
     assert "| PSNR | 14.2." in card and "| versions | unknown |" in card
     change(seed=1)
-    assert "not the model of the present settings, because train.seed is 1" in printed(capsys, "export base shared")
+    for command in ("export base old", "export base old --onnx"):
+        with pytest.raises(SystemExit, match="because train.seed is 1 .* export the folder data/base/train/networks"):
+            main(command.split())
+    assert "old is ready" in printed(capsys, "export data/base/train/networks old")
 
 
 def test_a_generator_of_another_release_is_not_called_damaged():
@@ -64,12 +67,10 @@ def test_a_generator_of_another_release_is_not_called_damaged():
         main(["export", "exported", "copy"])
 
 
-def test_a_changed_default_that_the_entry_overrules_gets_a_warning(capsys):
-    main(["scan", "base"])
-    change_params(paths.PARAMS, {"train": {"steps": 8, "save_every": 100}})
-    assert runner.run("train", "base").reused == 1
-    warnings = [line for line in capsys.readouterr().err.splitlines() if "overrules" in line]
-    assert warnings == ["warning: the default train.steps has changed, but datasets.base.train.steps overrules it"]
+def test_a_project_in_a_subfolder_is_opened_at_a_revision():
+    sh(Path(".."), "git init -q")
+    sh(Path(), "dvc init -q --subdir", "git add .dvc params.yaml", "git -c user.name=a -c user.email=a@b commit -qm a")
+    assert open_revision("HEAD").read_text("params.yaml") == paths.PARAMS.read_text()
 
 
 def test_many_long_names_fit_the_terminal():

@@ -9,7 +9,7 @@ from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.project import create, new_from_footage
-from tests.support.stored_projects import RANKS
+from tests.conftest import change_params
 
 
 @pytest.fixture
@@ -40,7 +40,6 @@ def test_other_labels_are_refused(footage):
     ):
         with pytest.raises(InputError, match=sentence):
             label.run(name, None, browser=False)
-    older = (RANKS.folder / paths.DVC_YAML).read_text()
-    paths.DVC_YAML.write_text(older.replace("data/${key}.files.csv", "data/${key}/clips/manifest.csv"))
-    with pytest.raises(InputError, match="run `vid2vid update` first"):
+    change_params(paths.PARAMS, {"versions": {"clips": 1}})
+    with pytest.raises(InputError, match="run `vid2vid update`"):
         label.run("own", None, browser=False)

@@ -33,10 +33,7 @@ def test_a_dry_run_names_the_stage_and_the_later_ones(capsys):
     table = outdated(capsys, "base", recompute="edges")
     assert [*table] == ["edges", "quality", "quality_page", "dataset", "train", "synthesize", "evaluate", "report"]
     assert table["edges"] == ("7 of 7 clips", "--recompute has asked for it")
-    assert outdated(capsys, "base") == {
-        "quality": ("up to date", "`vid2vid update` raises its version from 3 to 5"),
-        "quality_page": ("up to date", "`vid2vid update` raises its version from 3 to 4"),
-    }
+    assert {"edges", "dataset", "train"}.isdisjoint(outdated(capsys, "base"))
 
 
 def test_a_training_takes_no_saved_state(capsys, monkeypatch):

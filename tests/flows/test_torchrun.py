@@ -5,6 +5,7 @@ import shutil
 import signal
 import subprocess
 import sys
+from contextlib import chdir
 from pathlib import Path
 
 import psutil
@@ -15,7 +16,7 @@ from tests.conftest import REPOSITORY, change_params
 from tests.flows.tiny_project import DATASET, Project
 from tests.support.clone import free_port
 from tests.support.processes import assert_ended, wait_for
-from tests.support.stored_projects import RANKS
+from tests.support.stored_projects import RANKS, open_copy
 
 pytestmark = pytest.mark.slow
 
@@ -152,7 +153,9 @@ def build():
 
 
 def test_only_a_frozen_process_ends_a_training_and_the_saved_state_is_kept(tmp_path: Path) -> None:
-    project = Project(shutil.copytree(RANKS.folder, tmp_path / "project"))
+    project = Project(tmp_path)
+    with chdir(tmp_path):
+        open_copy(RANKS)
     (project.root / "frozen.py").write_text(SLOW_THEN_FROZEN)
     train = {"losses": {"frozen": {"file": "frozen.py", "weight": 1.0}}, "save_every": 2}
     changes = {"machine": {"stall_seconds": 300}, "datasets": {"ranks": {"train": train}}}

@@ -27,7 +27,7 @@ import pandas as pd
 from pipeline.__main__ import main
 from pipeline.context import StageContext
 from pipeline.engine import sequence_jobs, stages
-from pipeline.engine.checks import preflight
+from pipeline.engine.checks import duplicates, preflight
 from pipeline.engine.declaration import Need, Stage
 from pipeline.errors import BadFootage, InputError
 from pipeline.preprocessing.clips.sources import SourceSequence
@@ -126,7 +126,7 @@ def tiny(name: str, per: str, *inputs: str, **others: object) -> Stage:
 # At import, so that worker processes have the same stages.
 stages.STAGES.clear()
 for tiny_stage in (
-    tiny("clips", "sequence", needs=(Need.ROOT,)),
+    tiny("clips", "sequence", needs=(Need.ROOT,), version=2),
     tiny("segmentation", "clip", "clips"),
     tiny("optical_flow", "clip", "clips"),
     tiny("quality_page", "dataset", "clips", page_title="Data quality"),
@@ -138,6 +138,7 @@ fingerprint.reached_modules = lambda *_: []
 sequence_jobs.find_sequences = lambda source, files: [
     SourceSequence(Path(file).stem, source.kind, (file,), {}) for file in files
 ]
+duplicates.find = lambda dataset, source, sequences, hashes: duplicates.Duplicates([*sequences], {})
 preflight.check = preflight.check_stages = preflight.require = nothing_is_missing
 
 if __name__ == "__main__":

@@ -11,6 +11,7 @@ from typing import IO, Any
 from ruamel.yaml import YAML
 
 from flows import environment
+from pipeline import paths
 from pipeline.preprocessing.clips import raw_files
 from tests.conftest import AT_START, REPOSITORY
 
@@ -76,7 +77,7 @@ class Project:
 
     def lock(self) -> dict[str, Any]:
         lock: dict[str, Any] = YAML(typ="safe").load(self.root / "dvc.lock")
-        return lock["stages"]
+        return {name: stage for name, stage in lock["stages"].items() if not name.startswith("scan@")}
 
 
 def create(root: Path) -> Project:
@@ -88,6 +89,7 @@ def create(root: Path) -> Project:
     _write_params(root / "params.yaml")
     project = Project(root)
     project.raw(one="1")
+    (root / paths.file_hashes(DATASET)).write_text("edited_code: {}\nversions: {clips: {stage: 2}}\n")
     return project
 
 
@@ -103,6 +105,8 @@ def _write_dvc_yaml(path: Path) -> None:
         }
         for name, dependencies in STAGES.items()
     }
+    table = {"data/${key}.files.csv": {"cache": False, "persist": True}}
+    stages["scan"] = {"foreach": "${datasets}", "do": {"cmd": "echo", "outs": [table], "frozen": True}}
     YAML().dump({"stages": stages}, path)
 
 

@@ -12,14 +12,14 @@ from tests.conftest import REPOSITORY
 
 @pytest.fixture
 def footage(project):
-    """Creates twelve sequences of ten frames with labels."""
+    """Creates twelve different sequences of ten frames with labels."""
     shutil.copy(REPOSITORY / "params.yaml", paths.PARAMS)
     for n in range(12):
-        for kind, mode in (("frames", "RGB"), ("labels", "L")):
+        for kind, mode, colour in (("frames", "RGB", n), ("labels", "L", 0)):
             folder = project / "raw" / kind / f"seq{n:02d}"
             folder.mkdir(parents=True)
             for t in range(10):
-                Image.new(mode, (8, 6)).save(folder / f"{t}.png")
+                Image.new(mode, (8, 6), colour).save(folder / f"{t}.png")
     new_dataset.run("mine", project / "raw", like="frames")
     paths.PARAMS.write_text(
         paths.PARAMS.read_text()

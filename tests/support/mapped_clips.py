@@ -21,11 +21,15 @@ from pipeline.preprocessing.conditions.tensors import maps_as_tensors, network_i
 HEIGHT, WIDTH = 32, 48
 PALETTE = palettes.load("camvid")
 SKY, ROAD, CAR = 0, 3, 8
-TRAINING = (
-    load(Path(__file__).parents[2] / "params.yaml")
-    .default_section(params.Train)
-    .model_copy(update={"earlier_phases": []})
+_DEFAULTS = load(Path(__file__).parents[2] / "params.yaml").default_section(params.Train)
+TRAINING = _DEFAULTS.model_copy(
+    update={
+        "earlier_phases": [],
+        "discriminators_see": "maps_and_frames",
+        "generator": _DEFAULTS.generator.model_copy(update={"flow_from_maps": False}),
+    }
 )
+"""With the paper's discriminators and optical flow."""
 
 STAGES = {
     "labels": ("segmentation", "instances"),

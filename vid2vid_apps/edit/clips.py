@@ -13,7 +13,6 @@ In settings and stored files, keyframes are called `keys`, and the limits of pai
 
 from collections.abc import Callable
 from dataclasses import KW_ONLY, dataclass, field, replace
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -24,7 +23,7 @@ from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, folders, manifest
 from pipeline.io.images.files import filter_images, notice_other_photos
-from pipeline.io.images.pixels import Picture, resized
+from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.io.recording import Recording, open_recording, read_frame, recording_files
 from pipeline.io.video import Video
 from pipeline.preprocessing.clips.clips import COLUMNS
@@ -48,16 +47,15 @@ from vid2vid_apps.shared.shots import Shot, pixel_hash
 
 def find_sequences(source: params.Edit, files: list[str]) -> list[SourceSequence]:
     """Returns the footage as the only sequence, with the files of its keyframes, masks and truth."""
-    in_order = partial(recording_files, natural_order=source.natural_order)
-    footage_files = in_order([file for file in files if not file.startswith("/")])
+    footage_files = recording_files([file for file in files if not file.startswith("/")])
     in_keys = [file.removeprefix("/keys/") for file in files if file.startswith("/keys/")]
     notice_other_photos(Path(source.keys or ""), in_keys)
     keyframes = filter_images(in_keys)
-    truth = in_order([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
+    truth = recording_files([file.removeprefix("/truth/") for file in files if file.startswith("/truth/")])
     parameters = copy_settings(source, {"truth_keys", "frames_per_second", "scene_threshold"})
-    parameters |= copy_settings(
-        source, {"accurate_colours", "ignore_flashes", "carry", "carry_at", "places"}, omit_defaults=True
-    )
+    parameters |= copy_settings(source, {"carry_at", "places"}, omit_defaults=True)
+    if source.carry != "look":
+        parameters["carry"] = source.carry
     parameters |= {
         "files": footage_files,
         "keys": keyframes if source.keys else None,
@@ -84,16 +82,14 @@ def find_sequences(source: params.Edit, files: list[str]) -> list[SourceSequence
 def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context: StageContext) -> None:
     """Writes the training clips and test clips of the footage, and their table."""
     settings = sequence.parameters
-    accurate, is_pair = settings.get("accurate_colours", False), settings["keys"] is None
-    recording = open_recording(root, sequence.files, accurate=accurate)
+    is_pair = settings["keys"] is None
+    recording = open_recording(root, sequence.files)
     truth = None
     if settings["truth"] is not None:
-        truth = require_same_frames(
-            open_recording(sequence.folders["truth"], settings["truth"], accurate=accurate), recording
-        )
+        truth = require_same_frames(open_recording(sequence.folders["truth"], settings["truth"]), recording)
     keyframe_times, read_keyframe_at, notices = _open_keyframes(sequence, recording, truth)
     masks: list[str] = settings.get("masks", [])
-    actions = dict(settings.get("things", []))
+    actions = {name: params.Thing.from_key_fields(fields) for name, fields in settings.get("things", [])}
     things, thing_notices = read_things(sequence.folders.get("things", Path()), masks, actions, recording)
     notice_all(thing_notices)
     numbers = [recording.numbers[t] for t in keyframe_times]
@@ -102,13 +98,11 @@ def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context:
             f"source.carry_at names frame {unknown[0]}, which has no keyframe: "
             f"these are at {', '.join(map(str, numbers))}"
         )
-    survey = stored_survey(recording, settings["scene_threshold"], settings.get("ignore_flashes", False))
+    survey = stored_survey(recording, settings["scene_threshold"])
     require_masks(things, survey.shots, recording.numbers)
 
     shared = {"files": sequence.files, "side": max(p.width, p.height), "keys": keyframe_times, "is_pair": is_pair}
     shared["notices"] = notices + thing_notices
-    if accurate:
-        shared["accurate_colours"] = True
     clips = _ClipWriter(sequence, context.out, p, context.made_by, recording=recording, truth=truth, shared=shared)
     clips.marked = MarkedFootage(things, survey.thumbnails, survey.shots) if things else None
     for shot in survey.shots:
@@ -177,7 +171,7 @@ class _ClipWriter:
 
     def write_keyframes(self, keyframe_times: list[int], keyframe_at: Callable[[int], Keyframe], shot: range) -> None:
         """Writes a training clip of one frame for each keyframe."""
-        size = self.p.width, self.p.height
+        size = fitting_size(self.recording.size, self.shared["side"])  # as the network will see the frames
         for t in track(keyframe_times, "keyframes", len(keyframe_times)):
             keyframe = keyframe_at(t)
             source, edited = resized(keyframe.source, size), resized(keyframe.edited, size)

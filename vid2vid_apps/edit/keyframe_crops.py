@@ -44,7 +44,7 @@ class KeyframeCrops(Windows):
     def _random_crop(self, random: np.random.Generator) -> list[np.ndarray]:
         *images, need = self._keyframes[random.integers(len(self._keyframes))]
         size = np.array(images[0].shape[1::-1])
-        crop = np.array(self.p.augmentation.crop or size)
+        crop = np.minimum(self.p.augmentation.crop or size, size)
         centre = random.uniform(crop / 4, size - crop / 4)
         if random.random() < NEEDED_SHARE:
             cell = int(np.searchsorted(need.cumsum(dtype=np.float64), random.random() * need.sum()))

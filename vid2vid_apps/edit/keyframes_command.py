@@ -44,9 +44,7 @@ def list_and_add_keyframes(dataset: str, add: int, frames: list[int]) -> None:
     if not isinstance(source, params.Edit) or not source.keys:
         raise InputError(f"{dataset} has no keyframes: `vid2vid new VIDEO --task edit` makes a dataset with some")
     folder = Path(source.keys).expanduser()
-    recording = open_footage(
-        Path(source.path).expanduser(), accurate=source.accurate_colours, natural_order=source.natural_order
-    )
+    recording = open_footage(Path(source.path).expanduser())
     numbers = recording.numbers
     names = [name for name in filter_images(raw_files.names(folder)) if not is_strokes_file(name)]
     if add < 0 or not all(number in numbers for number in frames):

@@ -157,9 +157,7 @@ class EditModel(Model):
         """
         search = KeyframeSearch(keyframes)
         shown = track(frames, "finding keyframes and cuts", len(frames) if isinstance(frames, Sized) else None)
-        survey = FootageSurvey.from_frames(
-            search.comparing(checked_frames(shown)), settings.scene_threshold, settings.ignore_flashes
-        )
+        survey = FootageSurvey.from_frames(search.comparing(checked_frames(shown)), settings.scene_threshold)
         read = _range_reader(frames)
         numbers = frames.numbers if isinstance(frames, Recording) else ()
         if marked:

@@ -12,6 +12,7 @@ from pipeline.io.images.files import filter_images
 from pipeline.io.images.pixels import Picture, fitting_size
 from pipeline.io.recording import DEFAULT_RATE, FrameFolder, Recording, open_recording, read_frame, recording_files
 from pipeline.io.video.writing import describe_losses
+from pipeline.params.entry_defaults import EDIT_CROP
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files, trimming
 from pipeline.project import machine, new_dataset
@@ -73,7 +74,7 @@ def run(
     recipe = recipes.QUICK_EDIT if quick else recipes.GOOD_EDIT
     source = _source_settings(path, folder, truth, recipe)
     if things:
-        source["things"] = {thing_name: thing.settings for thing_name, thing in things.items()}
+        source["things"] = {thing_name: thing.do for thing_name, thing in things.items()}
     things_summary = new_things.copy_masks(things, paths.things(name), recording) if things else ""
     new_dataset.add(name, _dataset_settings(name, source, recipe, fitting_size(recording.size, recipe.side)))
     if not quick:
@@ -122,10 +123,6 @@ def _source_settings(
         "truth_keys": recipe.truth_keys,
         "frames_per_second": float(DEFAULT_RATE),
         "scene_threshold": SCENE_THRESHOLD,
-        "natural_order": True,
-        "accurate_colours": True,
-        "ignore_flashes": True,
-        "carry": "auto" if keyframes else "look",
     }
 
 
@@ -134,21 +131,21 @@ def _dataset_settings(
 ) -> dict[str, Any]:
     return {
         "source": source,
-        "clips": {"width": size[0], "height": size[1]},
+        "clips": {"width": size[0], "height": size[1], "max_repeated": None},
         "segmentation": {"backend": None, "weights_from": name},
         **{stage: {"backend": None} for stage in ("instances", "optical_flow", "edges", "pose")},
-        "train": recipe.train | {"augmentation": {"crop": [min(recipes.EDIT_CROP, side) for side in size]}},
+        "train": recipe.train | {"augmentation": {"crop": [min(EDIT_CROP, side) for side in size]}},
         "report": {"crf": 16},
     }
 
 
-def open_footage(path: Path, *, accurate: bool = True, natural_order: bool = True) -> Recording:
+def open_footage(path: Path) -> Recording:
     if not path.exists():
         raise InputError(f"{path}: no such folder or file")
-    files = recording_files(raw_files.names(path), natural_order=natural_order)
+    files = recording_files(raw_files.names(path))
     if not files or (path.is_file() and filter_images(files)):
         raise InputError(f"{path}: an edit needs one video, or a folder of images; for many pairs, use --task pairs")
-    return open_recording(raw_files.root(path), files, accurate=accurate)
+    return open_recording(raw_files.root(path), files)
 
 
 def _is_edited_throughout(edited: Recording, recording: Recording) -> bool:
@@ -170,10 +167,7 @@ def _choose_keyframes(folder: Path, recording: Recording) -> str:
     is_clear = trimming.find(track(recording, "finding fades", len(recording))).kept
     if not is_clear.any():
         is_clear = ~is_clear
-    shots = [
-        [t for t in shot if is_clear[t]]
-        for shot in stored_survey(recording, SCENE_THRESHOLD, ignore_flashes=True).shots
-    ]
+    shots = [[t for t in shot if is_clear[t]] for shot in stored_survey(recording, SCENE_THRESHOLD).shots]
     shots = [shot for shot in shots if shot]
     chosen = [
         shot[round(share * (len(shot) - 1))]

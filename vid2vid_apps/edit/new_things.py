@@ -17,18 +17,12 @@ from pipeline.runtime.progress import notice, notice_all
 from vid2vid_apps.edit.things.mask_files import files_by_frame, oversize_notices
 
 PAST_PARTICIPLES = {"remove": "removed", "cut_out": "cut out", "blur": "blurred"}
-NEWER_SETTINGS = {"remove": "shadow", "cut_out": "steady"}
-"""Settings that are off by default, so that older edits keep their results."""
 
 
 @dataclass(frozen=True)
 class NewThing:
     do: str
     files: list[Path]
-
-    @property
-    def settings(self) -> str | dict[str, object]:
-        return {"do": self.do, NEWER_SETTINGS[self.do]: True} if self.do in NEWER_SETTINGS else self.do
 
 
 def find_things(given: Mapping[str, Sequence[Path]], recording: Recording) -> dict[str, NewThing]:

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from typing import Any
 
+from pipeline.params.entry_defaults import QUICK_EDIT_SIDE, QUICK_EDIT_TRAINING, edit_training
 from pipeline.project.estimates import describe_time_on_two_cores
 
 
@@ -17,24 +18,8 @@ class EditRecipe:
     train: dict[str, Any]
 
 
-def _edit_training(plain_steps: int, sharp_steps: int) -> dict[str, Any]:
-    """Crops of single frames. In the last steps, a discriminator sharpens painted strokes."""
-    return {
-        "generator": {"width": 24, "blocks": 2, "warping": False},
-        "earlier_phases": [{"steps": plain_steps, "decay_from": 0.9, "discriminators": False}] if sharp_steps else [],
-        **{"steps": sharp_steps or plain_steps, "discriminators": bool(sharp_steps)},
-        # with features, each step would compute them
-        "discriminators_see": "features" if sharp_steps else "maps_and_frames",
-        **{"window_frames": 1, "sequence_frames": 1, "batch_size": 4, "learning_rate": 0.003, "optimizer": "muon"},
-        "video_discriminator": {"strides": []},
-        "weights": {"perceptual": 5.0 if sharp_steps else 0.0, "image_gan": 0.1},
-        **{"save_every": 100, "preview_every": 250},
-    }
-
-
-EDIT_CROP = 128
-QUICK_EDIT = EditRecipe(side=960, truth_keys=12, train=_edit_training(1200, 0))
-GOOD_EDIT = EditRecipe(side=1280, truth_keys=32, train=_edit_training(1500, 700))
+QUICK_EDIT = EditRecipe(side=QUICK_EDIT_SIDE, truth_keys=12, train=QUICK_EDIT_TRAINING)
+GOOD_EDIT = EditRecipe(side=1280, truth_keys=32, train=edit_training(1500, 700))
 
 
 def expected_edit_time(train: dict[str, Any], num_frames: int, size: tuple[int, int]) -> str:

@@ -6,15 +6,12 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-import numpy as np
-
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import encode_png, with_hidden
 from pipeline.io.video import Video
 from pipeline.io.video.writing import writing_video
 from pipeline.runtime.prefetch import read_ahead
 from pipeline.runtime.progress import track
-from vid2vid_apps.edit.keyframes.keyframe import transfer_change
 from vid2vid_apps.edit.layers import Drawn
 from vid2vid_apps.edit.stored_segments import StoredSegment
 from vid2vid_apps.edit.things.effects import hidden_by
@@ -29,11 +26,6 @@ class EditResult:
         self.files = [arrays.reading(synthesize / clip.name / "frames.zip") for clip in clips]
         self.frames = range(self.segments[0].frames.start, self.segments[-1].frames.stop)
         self.recording = self.segments[0].recording(root)
-        """With the reader that the stages have used."""
-        self._accurate = self.recording
-        """With the accurate reader. That of older datasets is too dark."""
-        if isinstance(self.recording, Video) and not self.recording.accurate:
-            self._accurate = self.recording.with_other_reader()
         self.has_alpha = "alpha" in self.files[0]
 
     def __iter__(self) -> Iterator[Drawn]:
@@ -49,9 +41,9 @@ class EditResult:
 
         Of a pair of videos, only the end is edited, so it cannot have their sound.
         """
-        is_whole_video = isinstance(self._accurate, Video) and len(self.frames) == len(self._accurate)
+        is_whole_video = isinstance(self.recording, Video) and len(self.frames) == len(self.recording)
         if is_whole_video:
-            return {"like": self._accurate}
+            return {"like": self.recording}
         return {"frames_per_second": self.segments[0].attributes["frames_per_second"]}
 
     def write(self, out: Path, crf: int, on_frame: Callable[[int, Drawn], None]) -> None:
@@ -63,7 +55,7 @@ class EditResult:
         options = {**self.timing(), "crf": crf, "generated": has_look, "edited": True}
         with (
             writing_video(out / "result.mp4", **options) as append,
-            writing_video(out / "result.mov", **options | {"like": self._accurate})
+            writing_video(out / "result.mov", **options | {"like": self.recording})
             if self.has_alpha
             else nullcontext() as append_cut_out,
         ):
@@ -75,23 +67,14 @@ class EditResult:
                     append_cut_out(with_hidden(rgba, frame.hidden))
                     frame = replace(frame, rgb=on_chessboard(rgba))
                 append(with_hidden(frame.rgb, frame.hidden))
-                _save_masks(out / "masks", self._accurate.numbers[t], frame)
+                _save_masks(out / "masks", self.recording.numbers[t], frame)
                 on_frame(t, frame)
 
     def _frames_for_writing(self) -> Iterator[Drawn]:
-        """Yields the frames with `hidden` set: the pixels that are blurred, removed or cut away.
-
-        Also corrects frames that were read too dark.
-        """
+        """Yields the frames with `hidden` set: the pixels that are blurred, removed or cut away."""
         things = self.segments[0].things()
-        accurate = None if self._accurate is self.recording else self._accurate.read(self.frames)
         for t, frame in zip(self.frames, self, strict=True):
-            filmed, rgb, hidden = frame.filmed, frame.rgb, hidden_by(things, frame.mattes, t)
-            if accurate:
-                filmed = next(accurate)
-                brighter = transfer_change(filmed, frame.filmed, rgb)
-                rgb = brighter if hidden is None else np.where(hidden[..., None], rgb, brighter)
-            yield replace(frame, filmed=filmed, rgb=rgb, hidden=hidden)
+            yield replace(frame, hidden=hidden_by(things, frame.mattes, t))
 
 
 def _save_masks(folder: Path, number: int, frame: Drawn) -> None:

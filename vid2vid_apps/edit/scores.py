@@ -60,7 +60,9 @@ def score(clips: list[Path], synthesize: Path, root: Path) -> dict[str, Any]:
         scores[method] |= {"psnr": psnr(mean)} if metric == "squared_error" else {metric: mean}
     if not segments[0].attributes["is_pair"]:
         scores["vid2vid"]["coverage"] = float(np.mean([*coverage.values()]))
-    test = {"clips": len(clips), "frames": len(coverage), "given_frames": sum(t in coverage for t in keyframes)}
+    footage = "later frames of the training videos" if segments[0].attributes["is_pair"] else "the edited video"
+    given = sum(t in coverage for t in keyframes)
+    test = {"clips": len(clips), "frames": len(coverage), "given_frames": given, "footage": footage}
     of_layers = defaultdict[str, list[tuple[int, float]]](list)
     for segment, file in zip(segments, result.files, strict=True):
         for name, values in file.attributes.get("coverage_of", {}).items():

@@ -98,8 +98,8 @@ class StoredSegment:
         return from_json(things, arrays.reading(self.folder / FILE)["masks"] if has_masks else ())
 
     def recording(self, root: Path) -> Recording:
-        """Opens the footage with the reader that made the segment. `root` is the folder of the raw files."""
-        return open_recording(root, self.attributes["files"], accurate=self.attributes.get("accurate_colours", False))
+        """Opens the footage. `root` is the folder of the raw files."""
+        return open_recording(root, self.attributes["files"])
 
     def shot(self, root: Path, device: str = "cpu") -> Shot:
         """Returns as much of the shot as the segment needs: up to the keyframe after it."""

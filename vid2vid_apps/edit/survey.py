@@ -37,7 +37,7 @@ class FootageSurvey:
 
     @classmethod
     def from_frames(
-        cls, frames: Iterable[Picture], threshold: float | None, ignore_flashes: bool, known_cuts: Iterable[int] = ()
+        cls, frames: Iterable[Picture], threshold: float | None, known_cuts: Iterable[int] = ()
     ) -> "FootageSurvey":
         hashes, thumbnails = [], []
 
@@ -47,7 +47,7 @@ class FootageSurvey:
                 thumbnails.append(resized(rgb, THUMBNAIL))
                 yield rgb
 
-        cuts = scene_cuts.find_cuts(read_ahead(recorded_frames()), threshold or np.inf, ignore_flashes=ignore_flashes)
+        cuts = scene_cuts.find_cuts(read_ahead(recorded_frames()), threshold or np.inf)
         return cls(np.array(sorted({*cuts, *known_cuts}), int), np.array(hashes), np.stack(thumbnails))
 
     @property
@@ -59,21 +59,18 @@ class FootageSurvey:
         return hashing.key_of({"frames": self.hashes[frames.start : frames.stop].tolist()})
 
 
-def stored_survey(
-    recording: Recording, threshold: float | None, ignore_flashes: bool, progress: Progress | None = None
-) -> FootageSurvey:
+def stored_survey(recording: Recording, threshold: float | None, progress: Progress | None = None) -> FootageSurvey:
     """Reads the footage, unless the store has a survey of the same files.
 
     Each subfolder of a folder of frames begins a shot.
     """
     folders = [PurePosixPath(file).parent for file in recording.files] if isinstance(recording, FrameFolder) else []
     new_folders = [t for t in range(1, len(folders)) if folders[t] != folders[t - 1]]
-    settings = [threshold, ignore_flashes, recording.accurate, new_folders]
-    store, key = Store(paths.store()), _cache_key(recording, settings)
+    store, key = Store(paths.store()), _cache_key(recording, [threshold, new_folders])
     if stored := load_arrays(store, key):
         return FootageSurvey(**stored)
     frames = progress(recording, len(recording)) if progress else track(recording, "finding cuts", len(recording))
-    survey = FootageSurvey.from_frames(frames, threshold, ignore_flashes, new_folders)
+    survey = FootageSurvey.from_frames(frames, threshold, new_folders)
     save_arrays(store, key, vars(survey))  # if a file has changed meanwhile, this key is never asked for again
     return survey
 

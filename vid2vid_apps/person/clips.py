@@ -11,22 +11,20 @@ from pipeline.io import video
 from pipeline.io.annotations.mask_files import read_mask
 from pipeline.io.file_order import likeliest_numbers
 from pipeline.preprocessing.clips.clips import write_clips
-from pipeline.preprocessing.clips.planning import plan_clips
+from pipeline.preprocessing.clips.planning import count_test_frames, plan_clips
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, open_sequence
 from vid2vid_apps.person.figure import identity
 from vid2vid_apps.person.figure.cut_out import PersonCutter
 from vid2vid_apps.person.figure.identity import Marked
-from vid2vid_apps.person.figure.nearest_person import NearestPersonCutter
 from vid2vid_apps.person.figure.tracked import TrackedPersonCutter
 
 
 def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context: StageContext) -> None:
     footage, marked = _open_with_mask(sequence, root)
     test_frames = sequence.parameters["test_frames"]
-    train_frames = 0 if test_frames == "all" else footage.num_frames - test_frames
+    train_frames = footage.num_frames - count_test_frames(footage, test_frames, p)
     planned = plan_clips(footage, test_frames, p, sequence.name)
-    cutter_class = PersonCutter if sequence.parameters.get("same_person") else NearestPersonCutter
-    cutter = cutter_class(
+    cutter = PersonCutter(
         sequence.files[0], footage, [frames for _, frames in planned], train_frames=train_frames, marked=marked
     )
     in_boxes = _footage_in_boxes(cutter, sequence, context.made_by.get("device", "cpu"))

@@ -74,11 +74,10 @@ def _person_source(source: params.Source, footage: Sequence[Footage], mask: Path
             settings = {
                 "cut_out": True,
                 "real_pixels": True,
-                "same_person": True,
                 "mask": str(paths.as_setting(mask)) if mask else None,
             }
             # Later runs need not read the whole video to look for cuts.
-            frames = {"frame_range": frame_range, "scene_threshold": None, "restore_bars": source.cut_bars}
+            frames = {"frame_range": frame_range, "scene_threshold": None}
             return source.model_copy(update=settings | frames)
         if not trimmed.shots:
             reason = "The camera moves, or the background has too little detail to tell"

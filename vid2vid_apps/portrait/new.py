@@ -17,12 +17,13 @@ from pipeline.tasks import TASKS
 
 LARGEST = 1024
 PORTRAIT_TRAINING: dict[str, Any] = {
-    "generator": {"width": 16, "blocks": 2, "warping": False},
+    "generator": {"width": 16, "blocks": 2, "warping": False, "flow_from_maps": False},
     "earlier_phases": [],
     "steps": 500,
     "learning_rate": 0.002,
     "optimizer": "muon",
     "discriminators": False,
+    "discriminators_see": "maps_and_frames",
     "window_frames": 1,
     "sequence_frames": 1,
     "batch_size": 1,
@@ -45,7 +46,7 @@ def run(name: str, path: Path, *, quick: bool) -> None:
     source = footage_source.with_face(
         footage_source.find(name, path, files, TASKS["portrait"], all_params)[0], all_params
     )
-    source = source.model_copy(update={"one_crop": True, "restore_bars": source.cut_bars})
+    source = source.model_copy(update={"one_crop": True})
     if len(sequences := find_sequences(source, files)) > 1:
         raise InputError(
             f"{path} has {len(sequences)} videos, but a portrait is made of one: name that file, or use --task face"
@@ -60,7 +61,7 @@ def run(name: str, path: Path, *, quick: bool) -> None:
     side = max(32, min(footage.box.width, LARGEST))
     settings = {
         "source": source.as_settings() | {"test_frames": test_frames},
-        "clips": {**clips.model_dump(exclude_none=True, exclude_defaults=True), "width": side, "height": side},
+        "clips": clips.model_dump() | {"width": side, "height": side, "max_repeated": None},
         "segmentation": {"backend": None, "weights_from": name},
         **{stage: {"backend": None} for stage in ("instances", "optical_flow")},
         "edges": {"backend": "face_landmarks", "smooth": 0.7},  # more would hide blinks

@@ -9,7 +9,7 @@ from typing import Any
 
 import cv2
 import numpy as np
-from jaxtyping import Float, UInt8
+from jaxtyping import UInt8
 
 from pipeline.io.images.pixels import Picture, fitting_size, resized
 from pipeline.vision.masks import Area, grown
@@ -96,17 +96,18 @@ def _lucas_kanade(grey: Grey, other: Grey, points: np.ndarray, **options: Any) -
 class Stabilizer:
     """Takes out camera shake: all frames are seen as in one of them."""
 
-    def __init__(self, reference: Picture, people: Area | None = None) -> None:
+    def __init__(self, reference: Picture, people: Area) -> None:
         """Finds the features of the reference. `people`: where they are in it, at any size."""
         self.size: tuple[int, int] = reference.shape[1::-1]
         self._small = fitting_size(self.size, SIDE)
         self._grey = self._small_grey(reference)
-        self._free = self._outside(np.zeros((1, 1), bool) if people is None else people)
-        self._points, self._features = self._detect_features(self._grey, None if people is None else self._free)
+        self._free = self._outside(people)
+        self._points, self._features = self._detect_features(self._grey, self._free)
 
     def find_beside(self, rgb: Picture, people: Area) -> Homography | None:
-        """Works like `find`, but ignores only the people, and also holds if they fill most of the picture.
+        """Returns how pixels move to the reference. It ignores the people, who may fill most of the picture.
 
+        None if the camera has moved too far, or the picture has too few features.
         Features cluster in a few places, so they only give a first guess.
         Points from all over the picture then correct it.
         """
@@ -127,19 +128,6 @@ class Stabilizer:
         if homography is not None:
             return self._if_only_shake(np.linalg.inv(to_small) @ homography @ to_small)
         return np.eye(3) if self._is_still(grey, free & self._free) else None
-
-    def find(self, rgb: Picture, ignored: Float[np.ndarray, "2 2"] | None = None) -> Homography | None:
-        """Returns how pixels move to the reference.
-        None if the camera has moved too far, or the picture has too few features.
-
-        `ignored`: two corners of a box around somebody, whose movement would be taken for that of the camera.
-        """
-        grey, outside = self._small_grey(rgb), np.ones(self._grey.shape, np.uint8)
-        if ignored is not None:
-            top_left, bottom_right = (ignored * self._small[0] / self.size[0]).astype(int).tolist()
-            cv2.rectangle(outside, top_left, bottom_right, 0, cv2.FILLED)
-        homography = self._match_features(*self._detect_features(grey, outside))
-        return np.eye(3) if homography is None and self._is_still(grey, outside) else homography
 
     def _is_still(self, grey: Grey, free: np.ndarray) -> bool:
         return bool((cv2.absdiff(grey, self._grey)[free > 0] < NOISE).mean() > UNCHANGED) if free.any() else False
@@ -168,7 +156,7 @@ class Stabilizer:
     def _small_grey(self, rgb: Picture) -> np.ndarray:
         return cv2.cvtColor(resized(rgb, self._small), cv2.COLOR_RGB2GRAY)
 
-    def _detect_features(self, grey: np.ndarray, mask: np.ndarray | None) -> tuple[np.ndarray, np.ndarray]:
+    def _detect_features(self, grey: np.ndarray, mask: np.ndarray) -> tuple[np.ndarray, np.ndarray]:
         """Returns the places of the ORB features, in pixels of the whole frame, and their descriptors."""
         points, features = cv2.ORB.create(1000, nlevels=3).detectAndCompute(grey, mask)
         in_small = np.array([point.pt for point in points]).reshape(-1, 2)

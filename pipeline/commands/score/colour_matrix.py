@@ -29,7 +29,7 @@ SAMPLED_FRAMES = slice(0, FIRST_FRAMES, 8)
 
 
 def with_fitting_matrix(paired: Paired, subject: str) -> tuple[Paired, list[str]]:
-    """Reads untagged videos with the other matrix if that fits clearly better. Also returns notes for a table.
+    """Reads videos with the other matrix if that fits clearly better. Also returns notes for a table.
 
     Videos that are saved alike get the same matrix. `subject` names the fake videos.
     """
@@ -46,9 +46,10 @@ def with_fitting_matrix(paired: Paired, subject: str) -> tuple[Paired, list[str]
         sample = numbers[:: ceil(len(numbers) / SAMPLED_VIDEOS)]
         before, after = (sum(_colour_error(*read[number]) for number in sample) for read in (fitted, changed))
         videos = subject if side == "fake" else "the real videos"
-        if not is_tagged and after < CORRECTED * before:
+        if after < CORRECTED * before:
             fitted |= changed
-            notice(f"{videos} have no colour tag, and are read as {NAMES[other]}, which fits clearly better")
+            tag = "a wrong" if is_tagged else "no"
+            notice(f"{videos} have {tag} colour tag, and are read as {NAMES[other]}, which fits clearly better")
         elif after < SUSPECTED * before:
             problem = f"{videos} are read as {NAMES[usual]}, but their colours fit better as {NAMES[other]}"
             notice(f"warning: {problem}: save PNG images, or tag the videos with the matrix that they were saved with")

@@ -1,5 +1,6 @@
 """Scores the videos of other methods on the test clips of a dataset, exactly as the stage `evaluate` does."""
 
+import json
 import re
 import unicodedata
 from collections.abc import Callable, Mapping, Sequence
@@ -11,7 +12,7 @@ from pathlib import Path
 from pipeline import params, paths
 from pipeline.commands.score.colour_matrix import with_fitting_matrix
 from pipeline.commands.score.frame_pairing import Pair, Pairing
-from pipeline.commands.score.pairing_check import Paired, PairingOptions, checked_pairing, usual_copies, warn_of_copies
+from pipeline.commands.score.pairing_check import COMMON_FRAMES, Paired, PairingOptions, checked_pairing, usual_copies
 from pipeline.commands.score.scored_files import ScoredVideo, find_scored_videos, match_names
 from pipeline.errors import InputError, format_names
 from pipeline.evaluation import evaluate
@@ -66,9 +67,14 @@ class CroppedClip(RealClip):
 
 
 def scored_clips(dataset: str, given: int) -> list[RealClip]:
-    """Returns the test clips of a dataset without their first `given` frames, which include those of its model."""
+    """Returns the scored clips of a dataset without their first `given` frames, which include those of its model."""
     folder = partial(paths.stage, dataset)
     clips = real_clips(folder("clips"), folder("optical_flow"), folder("dataset"), folder("synthesize"))
+    left_out = json.loads((folder("evaluate") / "metrics.json").read_text())["test"].get("left_out", {})
+    return skip_frames([clip for clip in clips if clip.name not in left_out], given)
+
+
+def skip_frames(clips: list[RealClip], given: int) -> list[RealClip]:
     if short := [clip.name for clip in clips if given >= clip.given + len(clip.times)]:
         raise InputError(f"--given-frames {given} leaves no frame of {format_names(short)}: choose fewer")
     return [replace(clip, times=clip.times[given - clip.given :], given=given) for clip in clips]
@@ -81,7 +87,8 @@ def open_folder(
 
     Raises InputError if a video is missing, short, of another shape, or fits better when it is paired in another way.
     """
-    files, subject = _find_results(label, folder, [clip.name for clip in clips]), f"the videos of {label}"
+    files = _find_results(label, folder, [clip.name for clip in clips], common=chosen.common_frames)
+    clips, subject = [clip for clip in clips if clip.name in files], f"the videos of {label}"
     opened = [
         _pair(label, clip, ScoredVideo.open(files[clip.name]), chosen)
         for clip in track(clips, f"checking {subject}", len(clips))
@@ -89,8 +96,6 @@ def open_folder(
     paired, notes = with_fitting_matrix([(one.pair, one.pairing) for one in opened], subject)
     videos = {pair.name: replace(one, pair=pair) for one, (pair, _) in zip(opened, paired, strict=True)}
     copies = _copied_frames(clips, videos)
-    if copies and chosen.given is None:
-        warn_of_copies(subject, len(copies), given=copies.stop)
     notes += _unequal_conditions(label, paired, chosen)
     is_cropped = any(video.is_cropped for video in videos.values())
     method = ComparedMethod(label, lambda clip: videos[clip].open_video(), note=" ".join(notes), is_cropped=is_cropped)
@@ -108,11 +113,6 @@ def _copied_frames(clips: list[RealClip], videos: Mapping[str, PairedClip]) -> r
 def _unequal_conditions(label: str, paired: Paired, chosen: PairingOptions) -> list[str]:
     """Returns the sentences for the caption, and prints the remedies."""
     pairs, notes = [pair for pair, _ in paired], []
-    if not chosen.by and (longer := [pair.name for pair in pairs if pair.fake.num_frames > pair.real.num_frames]):
-        notice(
-            f"warning: {label}: the videos of {format_names(longer, most=3)} are longer than their clips, "
-            "so only their first frames are scored: check that they have the frame rate of the clips"
-        )
     if lossy := format_names(sorted({pair.fake.lossy_format for pair in pairs} - {""})):
         notice(f"{label}: {lossy} files can be lossy, which affects the scores: prefer PNG images")
         notes.append(f"The videos of {label} are {lossy} files, which can be lossy.")
@@ -134,23 +134,24 @@ def _unequal_conditions(label: str, paired: Paired, chosen: PairingOptions) -> l
     return notes
 
 
-def _find_results(label: str, folder: Path, clips: list[str]) -> dict[str, list[Path]]:
-    """Returns the files of each clip's video. Warns if a clip has several videos, because one may be an input."""
+def _find_results(label: str, folder: Path, clips: list[str], *, common: bool = False) -> dict[str, list[Path]]:
+    """Returns the files of each clip's video. A clip must not have several, because one may be an input."""
     files = find_scored_videos(folder)
     # A name may have more text, but not less: WALK_000040 is another clip than WALK_000120.
     names = {clip: name for clip, name in match_names(clips, files).items() if _composed(clip) in _composed(name)}
     missing = [clip for clip in clips if clip not in names]
-    alternatives = "|".join(re.escape(_composed(clip)) for clip in missing or clips)
+    alternatives = "|".join(re.escape(_composed(clip)) for clip in clips)
     clip_name = re.compile(rf"(?<![^\W_])({alternatives})(?!\d)")  # 11_000000 is not a video of 1_000000
     unused = sorted(name for name in files.keys() - names.values() if clip_name.search(_composed(name)))
-    choose = "name a subfolder or a quoted pattern, such as 'FOLDER/*_out.mp4'"
-    if missing:
-        advice = f"name each result like its exported test clip, as in {missing[0]}.mp4 or {missing[0]}/"
-        if unused:
-            advice = f"to choose among {format_names(unused)}, {choose}"
-        raise InputError(f"{label}: {folder} has no video of {format_names(missing)}: {advice}")
     if unused:
-        notice(f"warning: {label}: not scored: {format_names(unused)}; if these are the results, {choose}")
+        first = clip_name.findall(_composed(unused[0]))[:1]
+        rivals = format_names(sorted(name for name in files if clip_name.findall(_composed(name))[:1] == first))
+        choose = "name a subfolder or a quoted pattern, such as 'FOLDER/*_out.mp4'"
+        raise InputError(f"{label}: {folder} has several videos of a clip: to choose among {rivals}, {choose}")
+    if missing and not (common and names):
+        advice = f"name each result like its exported test clip, as in {missing[0]}.mp4 or {missing[0]}/"
+        advice += f", or {COMMON_FRAMES}" if names else ""
+        raise InputError(f"{label}: {folder} has no video of {format_names(missing)}: {advice}")
     return {clip: files[name] for clip, name in names.items()}
 
 
@@ -175,8 +176,13 @@ def _pair(label: str, clip: RealClip, fake: ScoredVideo, chosen: PairingOptions)
     pairing = checked_pairing(pair, replace(chosen, given=None), Pairing("number", fit="squeeze"))
     needed = real.num_frames if first else length
     numbers = pair.numbers(pairing)[0]
-    if (numbers < needed).sum() < needed - ceil(abs(pairing.offset)) or numbers[-1] - numbers[0] >= len(numbers):
-        raise InputError(f"{where} has {fake.num_frames} frames, but the clip has {needed}: generate all of them")
+    lengths = f"{where} has {fake.num_frames} frames, but the clip has {needed}"
+    if numbers[-1] - numbers[0] >= len(numbers):
+        raise InputError(f"{lengths}: generate all of them")
+    if not chosen.common_frames and (numbers < needed).sum() < needed - ceil(abs(pairing.offset)):
+        raise InputError(f"{lengths}: generate all of them, or {COMMON_FRAMES}")
+    if not (chosen.common_frames or chosen.by) and fake.num_frames > real.num_frames + ceil(abs(pairing.offset)):
+        raise InputError(f"{lengths}: give its frame rate with --pair-by {chosen.prefix}RULE, or {COMMON_FRAMES}")
     return PairedClip(pair, pairing, first)
 
 
@@ -186,7 +192,7 @@ def covered_part(clip: RealClip, videos: Sequence[PairedClip]) -> RealClip:
     start = max([clip.given, *(video.covered.start for video in videos)])
     stop = min([clip.times.stop - first, *(video.covered.stop for video in videos)])
     if start >= stop:
-        raise InputError(f"--offset leaves no frame of {clip.name} that all methods have: choose a smaller one")
+        raise InputError(f"no frame of {clip.name} is left that all methods have: check --offset and their lengths")
     return replace(clip, times=range(first + start, first + stop), given=start)
 
 

@@ -6,7 +6,7 @@ It never takes the better pairing by itself: a search over many would flatter a 
 import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
-from itertools import compress, islice
+from itertools import islice
 from math import ceil
 from statistics import median_high
 from typing import Any, NamedTuple
@@ -16,7 +16,7 @@ import numpy as np
 from jaxtyping import Float, Float32
 
 from pipeline.commands.score.frame_pairing import FITS, RULES, Fit, Numbers, Pair, Pairing, frames_at
-from pipeline.errors import InputError, format_names, with_unit
+from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.runtime.progress import notice
 
@@ -55,8 +55,8 @@ COPY_JUMP = 4
 """Each frame after the copies has more than this many times their error."""
 SEARCHED_FOR_COPIES = 9
 """In so many videos, the first frames are compared with the real ones."""
-SHORT = 0.9
-"""A fake video ends early if it covers less than this share of what others do. Models round their lengths."""
+
+COMMON_FRAMES = "add --common-frames to score only what all have"
 
 Paired = list[tuple[Pair, Pairing]]
 Errors = Float32[np.ndarray, "sample real_frame"]
@@ -72,6 +72,8 @@ class PairingOptions:
     given: int | None = None
     prefix: str = ""
     """What precedes the value of an option: `LABEL=` in `compare`."""
+    common_frames: bool = False
+    """Whether videos may be incomplete or missing."""
 
     def __post_init__(self) -> None:
         is_step = self.by and self.by.replace(".", "", 1).isdecimal() and float(self.by) > 0
@@ -175,24 +177,10 @@ def usual_copies(paired: Paired) -> int:
     return median_high(count_copies(pair, pairing) for pair, pairing in sample)
 
 
-def warn_of_copies(subject: str, copies: int, *, given: int) -> None:
-    """`subject` names the fake videos. `given`: the value of --given-frames that skips their copies."""
-    notice(
-        f"warning: {subject} begin with {with_unit(copies, 'frame')} of the real ones, as image-to-video "
-        f"models do, which flatters the scores: add --given-frames {given} to leave that out, or --given-frames 0"
-    )
-
-
-def warn_of_short_videos(paired: Paired) -> None:
-    """Names the fake videos that end earlier than the others, both in frames and relative to their real videos."""
-    ends = np.array([pair.numbers(pairing)[0][-1] + 1 for pair, pairing in paired])
-    shares = ends / [pair.real.num_frames for pair, _ in paired]
-    are_short = (ends < ends.max()) & (shares < SHORT * shares.max())
-    short = [
-        f"{one.name} ({one.fake.num_frames} of {one.real.num_frames} frames)" for one, _ in compress(paired, are_short)
-    ]
-    if short:
-        notice(f"warning: these fake videos end early, so only their start is scored: {format_names(short, most=10)}")
+def count_missing(pair: Pair, pairing: Pairing) -> int:
+    """Returns how many frames the fake video lacks, other than those that its offset and its rate explain."""
+    expected = (pair.real.num_frames - ceil(abs(pairing.offset))) / max(1, pair.step(pairing.by))
+    return max(0, int(expected) - len(pair.numbers(replace(pairing, given=0))[0]))
 
 
 def count_copies(pair: Pair, pairing: Pairing) -> int:

@@ -5,7 +5,7 @@ import shlex
 import sys
 from collections import Counter
 from collections.abc import Callable
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from fractions import Fraction
 from functools import partial
 from pathlib import Path
@@ -19,18 +19,18 @@ from pipeline.commands.score import scored_files
 from pipeline.commands.score.colour_matrix import with_fitting_matrix
 from pipeline.commands.score.frame_pairing import Fit, Pair, Pairing, frames_at
 from pipeline.commands.score.pairing_check import (
+    COMMON_FRAMES,
     Paired,
     PairingOptions,
     checked_pairing,
+    count_missing,
     describe_pairing,
     usual_copies,
-    warn_of_copies,
-    warn_of_short_videos,
 )
 from pipeline.commands.score.scored_files import ScoredVideo
 from pipeline.commands.synthesize.command import prepare_torch
 from pipeline.context import StageContext
-from pipeline.errors import InputError, did_you_mean, format_names
+from pipeline.errors import InputError, did_you_mean, format_names, with_unit
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.evaluation.report import page
 from pipeline.evaluation.report.players import PlayerVideo, write_videos
@@ -73,10 +73,11 @@ def run(
     offset: float | None = None,
     fit: Fit | None = None,
     given_frames: int | None = None,
+    common_frames: bool = False,
 ) -> None:
     """Prints the scores. Also writes them into the new folder `out`, with a page unless `only` names scores."""
     all_params = load_or_released()
-    chosen = PairingOptions(pair_by, offset, fit, given_frames)
+    chosen = PairingOptions(pair_by, offset, fit, given_frames, common_frames=common_frames)
     named, p = _named_scores(all_params.default_section(params.Evaluate), metrics, only, fid=fid)
     require_weights(p)
     if out:
@@ -85,7 +86,7 @@ def run(
     if only and all(BY_KEY[key].of_sets for key in named):  # numbered samples may have some partners by chance
         most = max(len(reals), len(fakes))
         unpaired |= most > 1 and len(scored_files.match_names(reals, fakes)) < most
-    partners = {} if unpaired else _find_partners(real, fake, reals, fakes)
+    partners = {} if unpaired else _find_partners(real, fake, reals, fakes, common=common_frames)
     device = prepare_torch(all_params.machine, None)
     with TemporaryDirectory() as temporary:
         folder = Path(temporary)
@@ -106,7 +107,8 @@ def run(
                     clips.append(_store_pair(pair, pairing, folder, motion, device))
                 videos = partial(_stored_videos, folder / FAKE)
                 scores = score(videos, clips, p, device, with_fid=fid, only=named if only else ())
-            scores["test"]["given_frames"] = (given_frames or 0) * len(paired)
+            scores["test"]["given_frames"] = sum(pairing.given for _, pairing in paired)
+            scores["test"] |= {"common_frames": True} if common_frames else {}
             scores["pairing"] = _summarize_pairings(paired)
         if out:
             with outputs.writing_folder(out) as new:
@@ -124,8 +126,6 @@ def run(
 
 def _named_scores(p: params.Evaluate, metrics: str, only: str, *, fid: bool) -> tuple[list[str], params.Evaluate]:
     """Returns the keys of the scores that options and settings name, and the settings for them."""
-    if "pck_backend" not in p.model_fields_set:  # the default is that of stored datasets
-        p = p.model_copy(update={"pck_backend": "detr_mediapipe"})
     asked = params.checked_metrics([*([] if only else p.metrics), *metrics.replace(",", " ").split()])
     named = list(dict.fromkeys([*_checked_only(only), *asked, *(["video_fid"] if fid else [])]))
     return named, p.model_copy(update={"metrics": [key for key in named if key in OPTIONAL]})
@@ -138,7 +138,7 @@ def _checked_only(text: str) -> list[str]:
     return names
 
 
-def _find_partners(real: Path, fake: Path, reals: Files, fakes: Files) -> dict[str, str]:
+def _find_partners(real: Path, fake: Path, reals: Files, fakes: Files, *, common: bool) -> dict[str, str]:
     """Returns the name of the fake video of each real one that has a partner."""
     if len(reals) == len(fakes) == 1:
         return dict(zip(reals, fakes, strict=True))
@@ -147,6 +147,8 @@ def _find_partners(real: Path, fake: Path, reals: Files, fakes: Files) -> dict[s
     partners = scored_files.match_names(reals, fakes)
     if renamed := [f"{name} with {other}" for name, other in partners.items() if name != other]:
         notice(f"the names differ by a prefix or suffix, so these are compared: {format_names(renamed, most=3)}")
+    if partners and not common and (missing := sorted(reals.keys() - partners)):
+        raise InputError(f"{fake} has no video of {format_names(missing)}: generate all, or {COMMON_FRAMES}")
     alone = sorted((reals.keys() - partners) | (fakes.keys() - set(partners.values())))
     if partners and alone:
         notice(f"only one folder has {format_names(alone)}: {len(alone)} videos are not compared; see also --unpaired")
@@ -182,15 +184,19 @@ def _pair_videos(files: dict[str, tuple[list[Path], list[Path]]], chosen: Pairin
     for name in track(files, "pairing the frames", len(files)):
         pair = Pair(name, *map(ScoredVideo.open, files[name])).sorted_like_real()
         paired.append((pair, checked_pairing(pair, chosen)))
+    short = [pair for pair, pairing in paired if count_missing(pair, pairing)]
+    if short and not chosen.common_frames:
+        names = format_names([f"{one.name} ({one.fake.num_frames} of {one.real.num_frames} frames)" for one in short])
+        raise InputError(f"these fake videos are incomplete: {names}: generate all frames, or {COMMON_FRAMES}")
+    paired, _ = with_fitting_matrix(paired, "the fake videos")
+    if chosen.given is None and (copies := usual_copies(paired)):
+        given = 1 + int(max(pair.numbers(pairing)[1][:copies][-1] for pair, pairing in paired))
+        notice(f"the fake videos begin with copies of real frames, so each loses {with_unit(given, 'frame')}")
+        paired = [(pair, replace(pairing, given=given)) for pair, pairing in paired]
     for record in _summarize_pairings(paired):
         others = f" and {record['videos'] - 1} more" if record["videos"] > 1 else ""
         by = record["by"] if record["by"].isalpha() else f"steps of {record['by']}"
         notice(f"paired by {by}: {record['example']}{others}: {record['frames']}")
-    paired, _ = with_fitting_matrix(paired, "the fake videos")
-    if chosen.given is None and (copies := usual_copies(paired)):
-        last_copy = max(pair.numbers(pairing)[1][:copies][-1] for pair, pairing in paired)
-        warn_of_copies("the fake videos", copies, given=int(last_copy) + 1)
-    warn_of_short_videos(paired)
     return paired
 
 
@@ -256,6 +262,7 @@ def _write_page(
     options = ["--metrics", ",".join(asked)] if asked else []
     if given := scores["pairing"][0]["given"]:
         options += ["--given-frames", str(given)]
+    options += ["--common-frames"] * scores["test"].get("common_frames", False)
     if len(pairings := scores["pairing"]) == 1:
         pairing = Pairing(pairings[0]["by"], pairings[0]["offset"], pairings[0]["fit"])
         options += [word for option in pairing.options().items() for word in option]

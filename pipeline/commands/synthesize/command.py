@@ -81,6 +81,8 @@ def _require_supported(model: Model, request: Request) -> None:
         if request.stills:
             raise InputError(f"--stills: {request.model} animates a photograph: leave it out, and add --reference")
         model.require_photograph()
+    elif isinstance(model, MapModel) and model.generator.network.takes_reference:
+        raise InputError(f"{request.model} needs an image of the first frame: add --reference IMAGE")
     model.options(request.seed, request.face, request.whole_frame)
     if not request.video or request.first_frames or request.image_generator:
         require_ability(model.model_type, "stored_maps", request.model)

@@ -81,10 +81,14 @@ def read(
         if values.dtype == np.uint8 and kind.dtype != "uint8":  # a control video, as exports draw it
             values = kind.values(values[..., : max(kind.channels, 2)] / 255)
         elif values.dtype.kind != np.dtype(kind.dtype).kind:
-            notice(
-                f"warning: {files.files[0]} has {values.dtype}, but the model has learned {kind.dtype} "
-                f"from {kind.low:g} to {kind.high:g}: check the unit"
+            problem = (
+                f"{files.files[0]} has {values.dtype}, but the model has learned {kind.dtype} "
+                f"from {kind.low:g} to {kind.high:g}"
             )
+            known = values[np.isfinite(values) & (values != 0)]
+            if known.size and not ((kind.low <= known) & (known <= kind.high)).any():
+                raise InputError(f"{problem}, and no value is in that range: convert the maps to that unit")
+            notice(f"warning: {problem}: check the unit")
         shown_as = None if own == (width, height) else full_size
         notice_crop("the maps", own, shown_as or size)
         if options.get("smooth") and not shown_as:

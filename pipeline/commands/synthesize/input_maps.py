@@ -37,14 +37,12 @@ from pipeline.io.video.writing import FORMATS
 from pipeline.params.file import load_or_released
 from pipeline.preprocessing.clips import clip_table, scene_cuts, transitions
 from pipeline.preprocessing.clips.changes import LONGEST
+from pipeline.preprocessing.clips.fit import SAME_ASPECT, cropped_share, fit_picture
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.preprocessing.clips.sources import image_files
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.progress import notice, track_frames
-
-FAR_SIZE = 1.5
-"""Maps that are this many times as large or as small as those of the training get a warning."""
 
 
 def input_files(model: Model, request: Request) -> Iterator[Path]:
@@ -71,7 +69,7 @@ def input_files(model: Model, request: Request) -> Iterator[Path]:
 def open_stream(model: MapModel, request: Request, video: Iterable[np.ndarray] | None, work: WorkFolder) -> MapStream:
     """Returns the maps of --video, --maps or --clip, to be read in segments."""
     if video is not None:
-        _warn_of_invisible_lines(video)
+        _reject_invisible_lines(video)
         return model.open_maps(video, work, request.name, request.face)
     if isinstance(model, PhotographModel):
         return model.driven_by(*store_whole(model, request, None, work.empty_folder("files")), request.name)
@@ -86,12 +84,9 @@ def open_stream(model: MapModel, request: Request, video: Iterable[np.ndarray] |
     return _stream_map_files(model, request, work)
 
 
-def _warn_of_invisible_lines(video: Iterable[np.ndarray]) -> None:
-    if isinstance(video, Recording) and video.format.has_alpha and not next(iter(video)).any():
-        notice(
-            f"warning: {video.path} begins with a frame that is only black or transparent: "
-            "if it is a line drawing, give it with --maps, not with --video"
-        )
+def _reject_invisible_lines(video: Iterable[np.ndarray]) -> None:
+    if isinstance(video, Recording) and video.format.has_alpha and not any(rgb.any() for rgb in video):
+        raise InputError(f"{video.path} is only black or transparent: if it is a line drawing, give it with --maps")
 
 
 def store_whole(
@@ -150,6 +145,7 @@ def open_map_files(model: MapModel, request: Request, scratch: Path) -> map_file
         model.kind,
         size=model.map_size or (trained_size if request.scale_maps or is_named else None),
         min_pixels=instances.min_pixels,
+        trained_side=min(trained_size) if trained_size and not isinstance(model, PhotographModel) else None,
         palette=request.palette or _mislabelled_palette(model),
         full_size=model.full_size,
         options=preprocessing.extra_map_options if preprocessing else None,
@@ -159,22 +155,8 @@ def open_map_files(model: MapModel, request: Request, scratch: Path) -> map_file
 
 def _warn_of_unusual_maps(model: MapModel, maps: Maps) -> None:
     warn_of_unseen_classes(model, maps)
-    warn_of_size(model, maps)
     if not model.kind.shows_person and transitions.are_unrelated(map(maps.picture, range(len(maps)))):
         notice(f"warning: successive maps seem unrelated, so earlier scenes will show through: {ADD_STILLS}")
-
-
-def warn_of_size(model: MapModel, maps: Maps) -> bool:
-    """Warns if the maps are far from the training resolution. Returns whether it did."""
-    height, width = maps.picture(0).shape[:2]
-    trained_size = model.training_size()
-    if trained_size and not 1 / FAR_SIZE < min(width, height) / min(trained_size) < FAR_SIZE:
-        notice(
-            f"warning: the maps are {width}x{height}, but {model.name} was trained at "
-            f"{trained_size[0]}x{trained_size[1]}, so the result will be worse: add --scale-maps"
-        )
-        return True
-    return False
 
 
 def warn_of_unseen_classes(model: MapModel, maps: Maps) -> None:
@@ -290,6 +272,8 @@ def _read_first_frames(folder: Path, number: int, shape: tuple[int, ...]) -> UIn
     """Reads the images that the video starts with. `shape`: height, width, 3."""
     files = [str(path) for path in map_listing.sorted_files(folder, IMAGES)]
     frames = np.stack(list(islice(image_files.read_images(Path(), files), number)))
+    if cropped_share(frames.shape[1:3], shape) <= SAME_ASPECT:  # the maps may have been scaled
+        frames = np.stack([fit_picture(rgb, shape[1], shape[0]) for rgb in frames])
     if frames.shape != (number, *shape):
         raise InputError(f"--first-frames: {folder} must have at least {number} images of {shape[1]}x{shape[0]}")
     return frames

@@ -7,6 +7,7 @@ from pathlib import Path
 import numpy as np
 import scipy  # loads ndimage on first use, which is slow
 
+from pipeline.errors import InputError
 from pipeline.io.annotations import street_palettes
 from pipeline.io.annotations.street_palettes import RENDERED, STREETS, alternative_to_rendered, better_palette
 from pipeline.io.palettes import VOID, Palette, class_lists
@@ -28,13 +29,13 @@ def choose_palette(labels: Sequence[Path], own: Palette, chosen: str) -> Palette
         )
         return street_palettes.load_for_conversion(labels, better)
     if own.name == RENDERED and (other := alternative_to_rendered(labels)):
-        notice(
-            f"warning: the labels are read as {own.name}, but also fit {other}, whose vehicles would be drawn as "
-            f"road markings, windows or wheels: add --palette {other}, or confirm with --palette {own.name}"
+        raise InputError(
+            f"{labels[0].parent}: the labels fit both {own.name} and {other}, which give their ids other meanings: "
+            f"add --palette {other} or --palette {own.name}"
         )
-    elif street_palettes.lacks_street(labels, own.name):
-        notice(
-            f"warning: the labels are read as {own.name}, but show no street in it or in another built-in palette: "
+    if street_palettes.lacks_street(labels, own.name):
+        raise InputError(
+            f"{labels[0].parent}: the labels show no street in {own.name} or in another built-in palette: "
             f"name their palette or their list of classes with --palette, or confirm with --palette {own.name}"
         )
     return own
@@ -58,7 +59,7 @@ class LabelConverter:
                 self._is_filled[id_] = True
                 self._unreported[id_] = f"{name} -> nearest label"
 
-    def convert(self, frame: SourceFrame) -> SourceFrame:
+    def convert(self, frame: SourceFrame, file: str) -> SourceFrame:
         assert frame.label is not None
         if occurring := [id_ for id_ in self._unreported if id_ in frame.label]:
             notice(f"Classes that the model lacks are replaced: {', '.join(map(self._unreported.pop, occurring))}")
@@ -66,8 +67,7 @@ class LabelConverter:
         if not holes.any():
             return replace(frame, label=label)
         if label.min() == VOID:
-            notice("warning: a map has no class that the model knows, so its frame is meaningless: check --palette")
-            return replace(frame, label=label)
+            raise InputError(f"{file}: has no class that the model knows: correct --palette, or remove this map")
         rows, columns = scipy.ndimage.distance_transform_edt(label == VOID, return_distances=False, return_indices=True)
         instance = None if frame.instance is None else np.where(holes, frame.instance[rows, columns], frame.instance)
         return replace(frame, label=np.where(holes, label[rows, columns], label), instance=instance)

@@ -52,6 +52,9 @@ STILL_FRAMES = 50
 STILL_RATE = 25.0
 """In frames per second: the rate of that video, unless another is given."""
 
+FAR_SIZE = 1.5
+"""Maps that are this many times as large or as small as those of the training give worse frames."""
+
 LEAST_EDGE = 32
 """Thin lines become grey when they are scaled down. Brighter pixels than this are a line."""
 
@@ -67,6 +70,7 @@ class MapFolder:
         *,
         size: tuple[int, int] | None,
         min_pixels: int,
+        trained_side: int | None = None,
         palette: str = "",
         full_size: tuple[int, int] | None = None,
         options: dict[str, dict[str, Any]] | None = None,
@@ -76,7 +80,8 @@ class MapFolder:
 
         `scratch`: a folder for temporary files. `trained_on`: the maps that the generator needs.
         Without instance files, each connected region of at least `min_pixels` in a countable class becomes an instance.
-        `size`: width and height to scale the maps to; None = their own size.
+        `size`: width and height to scale the maps to; None = their own size, unless their shorter side is far from
+        `trained_side`.
         `palette`: that of the label images; by default the model's, unless they only look like a street in another.
         `full_size`: see `clips.full_size`. `options`: those of the backend of each extra map.
         `stills`: whether the maps are read with `store_still`.
@@ -86,7 +91,7 @@ class MapFolder:
             raise InputError(f"{folder}: the model needs {' and '.join(trained_on.names())}: give a folder with all")
         self._kind = MapKind(*(condition for condition in trained_on if condition not in extra))
         self._folder, self._min_pixels = folder, min_pixels
-        self._wanted_size, self._full_size = size, full_size
+        self._wanted_size, self._trained_side, self._full_size = size, trained_side, full_size
         self._reported_crops: set[bool] = set()
         self._options = {kind: (options or {}).get(kind.name, {}) for kind in extra}
         self._edge_video = Video(folder) if extra_map_files.is_edge_video(folder, trained_on) else None
@@ -165,25 +170,33 @@ class MapFolder:
     def _open(self, files: Files, extra: dict[ExtraMapCondition, MapFiles]) -> None:
         """Starts a video of these files."""
         self._tracker = InstanceTracker()
-        size = self._open_images(files) if files else self._wanted_size
+        size = self._open_images(files) if files else None
         if video := self._edge_video:
-            notice_crop("the maps", video.size, size or video.size)
+            size = size or self._size_for(*video.size)
+            notice_crop("the maps", video.size, size)
             self._drawings: Iterator[np.ndarray] = (_lines(rgb, size or video.size) for rgb in video)
         self._extra: dict[str, Iterator[np.ndarray]] = {}
         for kind, maps in extra.items():
-            size = size or next(maps.read([0], grey=False, name=kind.name)).shape[1::-1]
+            size = size or self._size_for(*next(maps.read([0], grey=False, name=kind.name)).shape[1::-1])
             self._extra[kind.name] = extra_map_files.read(
                 maps, kind, size=size, full_size=self._full_size, options=self._options[kind]
             )
+
+    def _size_for(self, width: int, height: int) -> tuple[int, int]:
+        scale = self._trained_side / min(width, height) if self._trained_side else 1
+        if self._wanted_size or 1 / FAR_SIZE < scale < FAR_SIZE:
+            return self._wanted_size or (width, height)
+        notice(f"The maps are scaled to a shorter side of {self._trained_side} pixels, as in the training")
+        return round(width * scale), round(height * scale)
 
     def _open_images(self, files: Files) -> tuple[int, int]:
         """Opens all but the extra maps. Returns their size after scaling."""
         images = next(files[name] for name in IMAGE_FOLDERS if name in files)  # without images/, maps stand in
         own = read_size(Path(images[0]))
-        self._size = width, height = self._wanted_size or own
+        self._size = width, height = self._size_for(*own)
         shown_as = self._full_size if self._size != own else None  # maps of the size of the clips are squeezed already
         is_cropped = cropped_share(own, shown_as or self._size) > SAME_ASPECT
-        if self._size != own and is_cropped not in self._reported_crops:  # stills may have thousands of sizes
+        if self._wanted_size not in (None, own) and is_cropped not in self._reported_crops:  # stills have many sizes
             notice(
                 f"{self._folder}: the maps are scaled from {own[0]}x{own[1]} to {width}x{height}, as in the training"
             )
@@ -191,7 +204,7 @@ class MapFolder:
             self._reported_crops.add(is_cropped)
         footage = self._open_as_footage(images, files)
         frames = (fit(frame, Box(0, 0, *frame.rgb.shape[1::-1]), width, height, shown_as) for frame in footage.frames)
-        converted = map(self._converter.convert, frames) if "labels" in files else frames
+        converted = map(self._converter.convert, frames, files["labels"]) if "labels" in files else frames
         self._footage = replace(footage, frames=converted, palette=self._kind.palette)
         self._drawings = _read_drawings(files.get("edges", []), self._size, shown_as)
         return self._size

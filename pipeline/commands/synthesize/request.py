@@ -28,8 +28,6 @@ LOGS = (".log", ".out", ".err")
 """The output of the command may be redirected to such a file beside the frames."""
 ADD_STILLS = "for one image per map, add --stills, and name a folder with --out"
 MODEL_FILES = ("*.safetensors", "*.npz", "*generator.json", PREPROCESSING_FILE)
-LATER_SETTINGS = {"pose": ("track_hands", "skip_confirmed"), "edges": ("face_only",)}
-"""They count for the key of a model only if they are true, so that the results of earlier releases stay up to date."""
 
 
 class Result(NamedTuple):
@@ -153,8 +151,6 @@ class Request:
         written = [path.resolve() for path in self.output_paths()]
         ignored = "model", "out", "format", "device", "own_images", "stills", "generator"
         values = {name: value for name, value in vars(self).items() if name not in ignored}
-        if not self.reference:  # as in the keys of earlier releases
-            del values["reference"]
         values["lossless"] = str(self.lossless.resolve()) if self.lossless else None
         values["palette"] = class_lists.load(self.palette).as_attributes() if self.palette else None
         inputs = {name: _file_states(path, written) for name, path in values.items() if isinstance(path, Path)}
@@ -180,11 +176,7 @@ def model_key(model: Model, clip: str | None) -> str:
     if folder.entry:
         used = {name for name, section in folder.entry if isinstance(section, params.Backend)}
         included = {*used, "source", "clips", "extra_maps", "synthesize"}
-        unused = {
-            section: {name for name in names if not getattr(getattr(folder.entry, section), name)}
-            for section, names in LATER_SETTINGS.items()
-        }
-        settings = folder.entry.model_dump_json(include=included, exclude=unused)
+        settings = folder.entry.model_dump_json(include=included, exclude_defaults=True)
     return key_of({"files": [*map(file_sha256, files)], "settings": settings, "device": model.device})
 
 

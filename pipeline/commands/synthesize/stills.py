@@ -21,11 +21,10 @@ def run(model: MapModel, request: Request) -> None:
         folder = input_maps.open_map_files(model, request, work.empty_folder("files"))
         files = folder.still_files()
         _require_free_names(files, request)
-        num_failed, has_warned = 0, False
+        num_failed = 0
         for number, file in enumerate(track(files, "generating", len(files))):
             try:
                 maps = folder.store_still(work.empty_folder("still"), number)
-                has_warned = has_warned or input_maps.warn_of_size(model, maps)
                 input_maps.warn_of_unseen_classes(model, maps)
                 _write_images(model, request, maps=maps, file=file)
             except InputError as error:

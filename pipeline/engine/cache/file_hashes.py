@@ -2,25 +2,28 @@
 
 It has a section for each stage, with the sha256 of each file that the stage's settings name.
 A section also has the stage's `recompute` number and its optional settings, because DVC cannot track a setting that
-may be missing. dvc_inputs.py explains the section `manifests`.
+may be missing.
 """
 
 from collections.abc import Iterator
+from io import StringIO
 from pathlib import Path
 from typing import Any
 
+from ruamel.yaml import YAML
+
 from pipeline import params, paths, weights
-from pipeline.engine import dvc_inputs
 from pipeline.engine.declaration import Stage
 from pipeline.engine.needed_weights import weight_settings
 from pipeline.engine.stages import STAGES
-from pipeline.io.dvc_lock import MANIFESTS
-from pipeline.older_releases.dvc_yaml import project_tracks_manifests
+from pipeline.engine.targets import input_folders
+from pipeline.engine.unused_stages import is_unused
+from pipeline.io import outputs
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.preprocessing.backends import raised_versions
 from pipeline.preprocessing.clips import raw_files
-from pipeline.runtime import fingerprint, hashing, source_code
+from pipeline.runtime import fingerprint, hashing, source_code, user_code
 
 CODE = "edited_code"
 """The section with the modules that differ from the released ones."""
@@ -30,6 +33,8 @@ RECOMPUTE = "--recompute"
 """The key of the `recompute` number in a section. It cannot clash with a file name."""
 SETTINGS = "--settings"
 """The key of the stage's settings, if they are one of OPTIONAL_SECTIONS."""
+USES = "--uses"
+"""The key of what other sections decide about a stage. Its inputs do not show that if `dvc repro -s` skips them."""
 
 
 def write(dataset: str, entry: params.Entry) -> None:
@@ -38,15 +43,20 @@ def write(dataset: str, entry: params.Entry) -> None:
     A file that is missing here keeps its hash, because its results may have been pulled.
     """
     known = yaml_file.read(table) or {} if (table := paths.file_hashes(dataset)).is_file() else {}
+    all_params = load(paths.PARAMS).with_entry(dataset, entry)
     hashes = {name: _section(stage, entry, known.get(name) or {}) for name, stage in STAGES.items()}
+    for name, stage in STAGES.items():
+        if not is_unused(name, dataset, all_params):
+            hashes[name][USES] = " ".join([entry.application or "maps", *input_folders(stage, dataset, all_params)])
     hashes[CODE] = fingerprint.edited_modules(source_code.all_modules())
-    if not load(paths.PARAMS).has_versions:
+    if not all_params.has_versions:
         hashes[VERSIONS] = _installed_versions()
-    with dvc_inputs.editing_hashes(dataset) as stored:
-        if project_tracks_manifests():
-            hashes[MANIFESTS] = dvc_inputs.recorded_manifests(dataset, stored.get(MANIFESTS, {}))
-        stored.clear()
-        stored.update(hashes)
+    if hashes != known:
+        yaml, text = YAML(typ="safe"), StringIO()
+        yaml.default_flow_style, yaml.width = False, 1000
+        yaml.dump(hashes, text)
+        with outputs.replacing(table) as new:
+            new.write_text(text.getvalue(), encoding="utf-8")
 
 
 def _section(stage: Stage, entry: params.Entry, known: dict[str, Any]) -> dict[str, Any]:
@@ -56,14 +66,15 @@ def _section(stage: Stage, entry: params.Entry, known: dict[str, Any]) -> dict[s
     section = {name: sha256 for name, sha256 in current.items() if sha256 and name not in weights.table()}
     if entry.recompute.get(stage.name):
         section[RECOMPUTE] = str(entry.recompute[stage.name])
-    if stage.name in params.OPTIONAL_SECTIONS and entry.has_set(stage.name) and project_tracks_manifests():
+    if stage.name in params.OPTIONAL_SECTIONS and entry.has_set(stage.name):
         section[SETTINGS] = entry.model_dump(mode="json", include={stage.name}, exclude_unset=True)[stage.name]
     return section
 
 
 def has_same_files(old: dict[str, Any], new: dict[str, Any], stage: str) -> bool:
-    """Compares the section of a stage, without the settings, which a record from before 0.17 lacks."""
-    return {**old.get(stage, {}), SETTINGS: None} == {**new.get(stage, {}), SETTINGS: None}
+    """Compares the section of a stage, without the keys that the records of earlier releases lack."""
+    ignored = dict.fromkeys((SETTINGS, USES))
+    return {**old.get(stage, {}), **ignored} == {**new.get(stage, {}), **ignored}
 
 
 def _installed_versions() -> dict[str, dict[str, int]]:
@@ -83,6 +94,7 @@ def named_files(entry: params.Entry, section: str) -> Iterator[tuple[str, Path]]
             yield name, known.file if known else paths.here_or_included(name).expanduser()
         if isinstance(settings, params.Backend) and settings.own_file:
             yield settings.backend, settings.own_file
+            yield from user_code.tracked_imports(settings.own_file).items()
     if section == "train":
         yield from entry.train.own_files().items()
     if section == "source" and (palette := params.palette_file(entry.source)):

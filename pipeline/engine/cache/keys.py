@@ -52,9 +52,8 @@ class StageKeys:
         chosen = _chosen_modules(stage, entry, self.sections)
         self.backend = next(iter(chosen), "")
         """The name of the backend, or of the source."""
-        self.versions, self.kept_versions = _versions(stage, entry.application, chosen, all_params)
-        """`versions`: all from the first to the installed one.
-        `kept_versions`: those whose results the project accepts until `vid2vid update`."""
+        self.versions = _versions(stage, entry.application, chosen)
+        """From the first to the installed one."""
 
         network = applications.needs(entry.application, entry.source).networks.get(stage.name)
         roots = [*root_modules(stage, entry.application), *chosen.values()]
@@ -109,7 +108,7 @@ class StageKeys:
 
         Of several stored results, the one in use stays: later stages have been computed from it.
         """
-        candidates = [fields for version in self.kept_versions for fields in self._accepted_fields(inputs, version)]
+        candidates = [*self._accepted_fields(inputs, self.versions[-1])]
         other_machines = chain.from_iterable(map(self._keys_on_other_machines, candidates))
         stored = []
         for key in chain(map(key_of, candidates), (key for key in other_machines if key in self._stored)):
@@ -157,21 +156,10 @@ class StageKeys:
         return stage_outputs.keys_in_use(self.stage.name, self.dataset, self.store)
 
 
-def _versions(
-    stage: Stage, application: Application | None, chosen: dict[str, str], all_params: Params
-) -> tuple[list[CodeVersion], list[CodeVersion]]:
-    """Returns the versions from the first to the installed one, and those from the project's to the installed one."""
-    name = next(iter(chosen), "")
-    backend_version = source_code.read_constant(chosen[name], "VERSION", 1) if name else 1
-
-    def since(first: int, first_of_backend: int) -> list[CodeVersion]:
-        stage_versions = {stage.version_for(application, number) for number in range(first, stage.version + 1)}
-        return [
-            CodeVersion(*pair) for pair in product(sorted(stage_versions), range(first_of_backend, backend_version + 1))
-        ]
-
-    in_project = all_params.version(stage.name, stage.version)
-    return since(1, 1), since(in_project, all_params.version(f"{stage.name}_{name}", backend_version, unlisted=1))
+def _versions(stage: Stage, application: Application | None, chosen: dict[str, str]) -> list[CodeVersion]:
+    of_stage = {stage.version_for(application, number) for number in range(1, stage.version + 1)}
+    of_backend = next((source_code.read_constant(module, "VERSION", 1) for module in chosen.values()), 1)
+    return [CodeVersion(*pair) for pair in product(sorted(of_stage), range(1, of_backend + 1))]
 
 
 def _faster_device(stage: str, machine: params.Machine, backend_modules: Iterable[str]) -> str:

@@ -11,9 +11,11 @@ from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.declaration import Stage
 from pipeline.engine.job_interface import Inputs
 from pipeline.engine.plan import StagePlan
+from pipeline.engine.sequence_jobs import footage_hash
 from pipeline.engine.stages import STAGES
 from pipeline.io import outputs
 from pipeline.io.store import Store
+from pipeline.params.changed_defaults import with_old_source
 from pipeline.params.file import merge
 from pipeline.runtime.hashing import file_sha256, key_of
 
@@ -82,13 +84,16 @@ def locked_settings(lock_entry: dict[str, Any], sections: list[str], dataset: st
     }
     if whole_entry := locked.get(f"datasets.{dataset}"):  # before 0.17, DVC watched it in place of an optional section
         own = {name: whole_entry.get(name) or {} for name in own}
+    if locked.get("versions.clips") == 1 and own.get("source"):
+        own["source"] = with_old_source(own["source"])
     return {name: merge(locked.get(name), values) for name, values in own.items() if values is not None}
 
 
 def _input_hashes(stage: Stage, inputs: dict[str, Inputs]) -> dict[str, str]:
     if stage.per == "sequence":
-        return {name: key_of({"files": job["files"], "truth": job["truth"]})[:16] for name, job in inputs.items()}
-    read = {name for job in inputs.values() for name in job if name in STAGES or name in ("own_labels", "given")}
+        return {name: footage_hash(job) for name, job in inputs.items()}
+    known = {*STAGES, "own_labels", "given", "split_facts"}
+    read = {name for job in inputs.values() for name in job if name in known}
     results = {name: {repr(job[name]) for job in inputs.values() if name in job} for name in sorted(read)}
     return {name: key_of({name: sorted(results[name])})[:16] for name in results}
 

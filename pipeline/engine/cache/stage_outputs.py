@@ -16,7 +16,6 @@ from pipeline.io.folders import is_hidden
 from pipeline.io.manifest import Row
 from pipeline.io.outputs import link_or_copy
 from pipeline.io.store import ALL_RESULTS, Store, file_size, is_complete, walk_entries, walk_files
-from pipeline.older_releases.projects import replace_links
 from pipeline.runtime.progress import track
 
 
@@ -128,7 +127,6 @@ def adopt_outputs(dataset: str) -> None:
     """Adds results from `dvc pull` to the store, so that they are not recomputed."""
     store = Store(paths.store())
     with store.locked(ALL_RESULTS, shared=True):
-        replace_links(store)
         store.claim({key for stage in STAGES for key in keys_in_use(stage, dataset, store)} - store.claimed())
         for stage in STAGES.values():
             folder, new = paths.stage(dataset, stage.name), pulled_results(stage, dataset, store)

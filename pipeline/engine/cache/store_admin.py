@@ -93,10 +93,10 @@ def _folders_of_removed_datasets() -> list[Path]:
     except InputError:
         return []
     names = {folder.name.partition(".")[0] for folder in (*paths.DATA.glob("*/"), *paths.REPORTS.glob("*/"))}
-    removed = (name for name in names.difference(datasets) if not (paths.DATA / name / paths.ORIGIN).exists())
+    removed = [name for name in names.difference(datasets) if not (paths.DATA / name / paths.ORIGIN).exists()]
     abandoned = list[Path]()
     for target in (Target(stage, name) for name in removed for stage in STAGES):
         with suppress(InputError):
             if paths.manifest(target.folder).is_file() and foreign_files.require_none_in(target):
                 abandoned.append(target.folder)
-    return sorted(abandoned)
+    return sorted([*abandoned, *filter(Path.is_file, map(paths.plotted_preview, removed))])

@@ -20,7 +20,7 @@ from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime import fingerprint, source_code
 from pipeline.runtime.graphs import reachable
 from pipeline.runtime.hashing import file_sha256, key_of
-from pipeline.runtime.progress import notice
+from pipeline.weights import path_of
 
 ABSOLUTE_PATH = re.compile(r"(~([A-Za-z_][\w.-]*)?)?/")
 """Matches /, ~/ and ~USER/."""
@@ -32,9 +32,13 @@ class ModelRecord:
 
     values: dict[str, Any]
     own_files: dict[str, bytes]
+    clips: Path
     dataset: Path
-    """The output of that stage."""
+    """The outputs of these stages."""
     generator: params.Generator
+    initial_weights: str | None
+    problem: str = ""
+    """Why the training must not begin."""
 
     @classmethod
     def of_training(cls, keys: StageKeys, inputs: Inputs, upstream: Upstream) -> "ModelRecord":
@@ -44,7 +48,7 @@ class ModelRecord:
         named = {name: file for section in sections for name, file in file_hashes.named_files(entry, section)}
         tables = filter(None, [params.palette_file(entry.source), params.other_paths(entry.source).get("sequences")])
         others = [(_portable(str(file)), file) for file in (*(loss.path for loss in p.own_terms().values()), *tables)]
-        copied = _by_name([*others, *generator_files(p.generator)])
+        copied = dict(copies := [*others, *generator_files(p.generator)])
         backends = {file for file in named.values() if file.suffix == ".py"} - {*copied.values()}
         recorded = {_portable(str(file)): file for file in backends} | copied
         weights = keys.shared["weights"].get("train.initial_weights")
@@ -61,16 +65,21 @@ class ModelRecord:
             "settings": portable_settings(entry, keys.dataset, sections),
         }
         own_files = {name: file.read_bytes() for name, file in copied.items() if file.is_file()}
-        return cls(values, own_files, upstream.folders["dataset"], p.generator)
+        clips, dataset = upstream.folders["clips"], upstream.folders["dataset"]
+        return cls(values, own_files, clips, dataset, p.generator, p.initial_weights, _name_clash(copies))
 
     def write(self, networks: Path) -> None:
         """Writes the record beside the weights."""
-        from pipeline.io.split_table import read_index  # pandas takes a second
+        from pipeline.evaluation.seen_footage import training_files  # pandas takes a second
+        from pipeline.io.split_table import read_index
 
         clips = read_index(self.dataset, "train")
         frames = int(clips["num_frames"].sum()) if len(clips) else 0  # an edit without a look has no training clips
         counts = {"clips": len(clips), "frames": frames}
         values = self.values | {"dataset": self.values["dataset"] | counts}
+        values["training_files"] = training_files(self.clips, self.dataset)
+        if self.initial_weights:
+            values["initial_files"] = provenance.trained_on(path_of(self.initial_weights))
         provenance.write(networks, values)
         p, left_out = self.generator, set[str]()
         if p.path and (left_out := {*private_files.unneeded(networks, p.path, dict(generator_files(p)), p.code)}):
@@ -88,15 +97,13 @@ def generator_files(p: params.Generator) -> list[tuple[str, Path]]:
     return [(provenance.copy_name(file, p.path), file) for file in p.own_files().values()] if p.path else []
 
 
-def _by_name(copies: list[tuple[str, Path]]) -> dict[str, Path]:
-    """Warns if two files get the same path in own_files/, as those outside of the project can."""
+def _name_clash(copies: list[tuple[str, Path]]) -> str:
+    """Names two files that get the same path in own_files/, as those outside of the project can."""
     files = dict(copies)
     for name, file in copies:
         if paths.normalized(file) != paths.normalized(files[name]):
-            notice(
-                f"warning: a model holds only one of {file} and {files[name]}, as {name}: move them into the project"
-            )
-    return files
+            return f"a model can hold only one of {file} and {files[name]}: rename one, or move them into the project"
+    return ""
 
 
 def count_training_videos(clips: Iterable[dict[str, Any]]) -> int:

@@ -4,6 +4,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 from pipeline import paths
+from pipeline.engine import versions
+from pipeline.engine.cache.older_clips import is_not_migrated
+from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.dry_run import DryRun, table
 from pipeline.engine.plan import plan
 from pipeline.engine.stages import STAGES
@@ -11,19 +14,49 @@ from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError
 from pipeline.io import dvc_lock
 from pipeline.io.store import Store
-from pipeline.params.file import load
+from pipeline.params.file import Params, load
 from pipeline.preprocessing.clips import raw_files
 
 RESULTS = ("synthesize", "evaluate")
 
 
-def why_outdated(dataset: str) -> str:
-    """Returns why a run would give another model. Empty if it would not, or if that cannot be known here."""
+def why_outdated(dataset: str, stage: str = "train") -> str:
+    """Returns why a run would give another model or dataset. Empty if it would not, or if that cannot be known here."""
     all_params = load(paths.PARAMS)
-    stages = with_upstream([Target("train", dataset)], all_params)
-    files = {stage.dataset: raw_files.last_scan(stage.dataset) for stage in stages}
-    step = DryRun(all_params, files).steps(stages)[-1]
-    return table.why(step) if step.changes and step.rows is not None and not step.is_doubtful else ""
+    try:
+        if not all_params.has_versions and is_not_migrated(dataset, all_params):
+            return "an earlier release has made it, and `vid2vid update` has not run"
+    except InputError:  # its clips are lost
+        return ""
+    if stage == "dataset":
+        all_params = _without_new_exclusions(dataset, all_params)
+    stages = with_upstream([Target(stage, dataset)], all_params)
+    files = {target.dataset: raw_files.last_scan(target.dataset) for target in stages}
+    checked = (stage, "captions") if stage == "dataset" else (stage,)  # captions count in no key of the dataset
+    steps = (step for step in DryRun(all_params, files).steps(stages) if step.target.stage in checked and step.is_used)
+    return next(
+        (table.why(step) for step in steps if step.changes and step.rows is not None and not step.is_doubtful), ""
+    )
+
+
+def _without_new_exclusions(dataset: str, all_params: Params) -> Params:
+    """Readers of a dataset leave out excluded clips at once, so these do not outdate it."""
+    entry, last = all_params.entry(dataset), RunRecord.last(STAGES["dataset"], dataset, Store(paths.store()))
+    applied = last.settings.get("dataset", {}).get("exclude", []) if last else entry.dataset.exclude
+    section = entry.dataset.model_copy(update={"exclude": [name for name in applied if name in entry.dataset.exclude]})
+    return all_params.with_entry(dataset, entry.model_copy(update={"dataset": section}))
+
+
+def require_current(dataset: str, stage: str) -> None:
+    """Raises InputError if the output is out of date. A project that cannot run yet may still save its results."""
+    all_params, folder = load(paths.PARAMS), paths.stage(dataset, stage)
+    causes = why_outdated(dataset, stage) if paths.manifest(folder).is_file() else ""
+    if causes and not (versions.raised(all_params) or is_not_migrated(dataset, all_params)):
+        old = f", or export the folder {paths.networks(folder)}" if stage == "train" else ""
+        raise InputError(
+            f"{folder} is out of date, because {causes}: run `vid2vid run {dataset} --stage {stage}`, or after "
+            f"`git checkout`, `dvc checkout`. To get the old version, restore its settings and files{old}"
+        )
 
 
 def has_own_results(dataset: str) -> bool:

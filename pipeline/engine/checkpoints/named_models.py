@@ -7,7 +7,9 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.errors import InputError
+from pipeline.inference import provenance
 from pipeline.inference.folder import ModelFolder, project_datasets
+from pipeline.inference.generator import is_custom, read_description
 from pipeline.inference.loading import open_folder
 from pipeline.inference.model import Model
 from pipeline.io.store import Store
@@ -27,7 +29,23 @@ def load(model: str | Path, device: str = "cpu", *, generator: str | Path | None
         raise InputError(f"device is {device!r}, but must be cpu or cuda")
     if device == "cuda":
         gpu_checks.require_gpus(1)
-    return open_folder(find_model(model, Path(generator).expanduser() if generator else None), device)
+    folder = find_model(model, Path(generator).expanduser() if generator else None)
+    if not generator:
+        _require_trained_code(folder)
+    return open_folder(folder, device)
+
+
+def _require_trained_code(folder: ModelFolder) -> None:
+    """An edit may be meant for these weights, or for the next training, so the user has to choose the file."""
+    if not (folder.entry and folder.generator_file and is_custom(folder.networks)):
+        return
+    tracked = read_description(folder.networks)["generator"].get("code", {})
+    files = filter(Path.is_file, [folder.generator_file, *map(Path, tracked)])
+    if edited := provenance.edited_since_training(folder.networks, files):
+        raise InputError(
+            f"{edited[0]} was edited after {folder.name} was trained: run `vid2vid run {folder.name}`, undo the edit, "
+            f"or confirm it for the old weights with --generator {folder.generator_file} (in Python: generator=)"
+        )
 
 
 def find_model(model: str | Path, generator_file: Path | None = None) -> ModelFolder:

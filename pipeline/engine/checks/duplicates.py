@@ -1,4 +1,4 @@
-"""Finds sequences whose files have the same hashes. With `source.reading`, only one of them is used."""
+"""Finds sequences whose files have the same hashes. Only one of them is used."""
 
 import hashlib
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
@@ -23,16 +23,13 @@ class Duplicates:
     """The sequences of the dataset."""
     originals: dict[str, str]
     """The name of each copy -> that of the sequence with the same footage."""
-    are_left_out: bool
 
     def notices(self, dataset: str) -> Iterator[str]:
         """Yields a line that names the copies, if there are any."""
         pairs = format_names([f"{copy} = {original}" for copy, original in self.originals.items()])
-        if pairs and self.are_left_out:
+        if pairs:
             table = paths.left_out(paths.stage(dataset, "clips"))
             yield f"copies of the same footage are left out: {pairs}; a run lists all in {table}"
-        elif pairs:
-            yield f"warning: copies of the same footage are all used: {pairs}; remove them, or set source.reading to 1"
 
 
 def find(
@@ -43,7 +40,7 @@ def find(
     `hashes`: the sha256 of each raw file. With None, it reads those files that have the size of another.
     """
     if not isinstance(source, params.Frames | params.VideoFiles):  # the others have a fixed layout
-        return Duplicates([*sequences], {}, are_left_out=False)
+        return Duplicates([*sequences], {})
     root = raw_files.root(paths.raw(source.path))
     if hashes is None:
         hashes = _hashes_of_equal_sizes(sequences, root, raw_files.names(paths.raw(source.path)))
@@ -58,12 +55,10 @@ def find(
         for group in groups:
             best = max(group, key=priority)
             originals |= {sequence.name: best.name for sequence in group if sequence is not best}
-    if not source.reading:
-        return Duplicates([*sequences], originals, are_left_out=False)
     used = [sequence for sequence in sequences if sequence.name not in originals]
-    if all(sequence.parameters["test_frames"] == "all" for sequence in used):  # split_leaks.py warns of these copies
-        return Duplicates([*sequences], {}, are_left_out=False)
-    return Duplicates(used, originals, are_left_out=True)
+    if all(sequence.parameters["test_frames"] == "all" for sequence in used):  # the test is then on training footage
+        return Duplicates([*sequences], {})
+    return Duplicates(used, originals)
 
 
 def _group_equal(

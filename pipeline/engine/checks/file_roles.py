@@ -15,6 +15,7 @@ from pipeline.io.images.files import IMAGES, subfolder
 from pipeline.io.palettes import class_lists
 from pipeline.io.path_forms import without_ending
 from pipeline.params.extra_maps import INPUT
+from pipeline.params.own_files import ALL_FILES
 from pipeline.preprocessing.clips import published_splits, raw_files
 from pipeline.preprocessing.clips.given_maps.files import find_all_maps
 from pipeline.preprocessing.clips.published_splits.lists import LISTS
@@ -27,7 +28,6 @@ from pipeline.runtime.progress import notice_all
 FOOTAGE = "footage"
 LEFT_OUT = "footage that is left out"
 UNUSED = "not used"
-ALL_FILES = [f"{patterns.NAME}.*"]
 MOST_LINES = {FOOTAGE: 5, UNUSED: 6}
 """Other roles have up to three lines."""
 
@@ -129,8 +129,7 @@ def _files_by_role(
     if isinstance(source, params.VideoFiles):
         stems = [without_ending(sequence.files[0]) for sequence in sequences]
         yield "captions", (stem + ending for stem in stems for ending in (".txt", ".TXT"))
-        if source.caption_tables:
-            yield "captions", sorted(video_tables.read(root, files).tables)
+        yield "captions", sorted(video_tables.read(root, files).tables)
     yield "the split", [source.splits or ""]
     if source.sequences:
         media = [file for file in files if file.lower().endswith((*VIDEOS, *IMAGES))]
@@ -189,7 +188,7 @@ def _unread_splits(source: Source, unused: list[str], files: list[str], example:
     candidates = [file for file in unused if file.lower().endswith(TABLES) and not PROSE.match(file.rpartition("/")[2])]
     candidates.sort(key=lambda file: (file.count("/"), file))
     splits = [file for file in candidates[:OPENED] if _looks_like_split(root, file)]
-    if isinstance(source, params.VideoFiles) and source.caption_tables:
+    if isinstance(source, params.VideoFiles):
         listed = video_tables.read(root, files)
         read = published_splits.used_lists(root, files, files) if source.sequences and listed.with_splits else set()
         splits += [f"a column of {file}" for file in sorted(listed.tables & listed.with_splits - read)]

@@ -15,7 +15,8 @@ def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Itera
     assert p.initial_weights
     if Path(p.initial_weights).expanduser().resolve().is_relative_to(paths.stage(dataset, "train").resolve()):
         reason = "training from its own output is never up to date"
-        yield f"a copy of its model, because {reason}: {_how_to_copy(dataset, dataset)}"
+        folder = paths.networks(paths.stage(dataset, "train"))  # the changed setting outdates the dataset's model
+        yield f"a copy of its model, because {reason}: {_how_to_copy(str(folder), dataset)}"
         return
     try:
         path = weights.path_of(p.initial_weights)

@@ -17,7 +17,6 @@ from pipeline.engine.replacements import replacement_for
 from pipeline.engine.stages import STAGES, TRAININGS, has_own_model
 from pipeline.errors import InputError
 from pipeline.io.store import Store
-from pipeline.older_releases.dvc_yaml import project_has_stage
 from pipeline.params import yaml_file
 from pipeline.params.file import Params
 from pipeline.params.model_types import require_ability
@@ -80,16 +79,10 @@ def check_stages(
 
 def require(stages: Collection[str], dataset: str, all_params: Params) -> None:
     """Raises InputError if these stages lack files, weights, libraries or a segmentation model."""
-    require_in_project([*filter(all_params.entry(dataset).has_set, params.OPTIONAL_SECTIONS)])
     if {"segmentation_model", "segmentation"}.intersection(stages):
         _check_segmentation_model(dataset, all_params, f"{paths.PARAMS}: datasets.{dataset}")
     if lines := list_missing(set(stages), dataset, all_params):
         raise InputError("\n  ".join([f"{dataset} still needs:", *lines]))
-
-
-def require_in_project(stages: Collection[str]) -> None:
-    if newer := [stage for stage in stages if not project_has_stage(stage)]:
-        raise InputError(f"{paths.DVC_YAML} has no stage {newer[0]} yet: `vid2vid update` adds it")
 
 
 def _say_what_is_slow(dataset: str, all_params: Params, *, trains: bool) -> None:
@@ -108,16 +101,11 @@ def _say_what_is_slow(dataset: str, all_params: Params, *, trains: bool) -> None
 
 
 def _suggest_detector(stages: set[str], dataset: str, entry: params.Entry) -> None:
-    """Names the settings with which MediaPipe searches whole frames on its own."""
-    used = {"pose.backend": entry.pose.backend} if "pose" in stages else {}
-    if "evaluate" in stages and "pck" in entry.evaluate.metrics and entry.model_type == "maps":
-        used["evaluate.pck_backend"] = entry.evaluate.pck_backend
-    for setting, backend in used.items():
-        if backend == "mediapipe":
-            notice(
-                f"datasets.{dataset}.{setting} is mediapipe, which also takes animals and things for people: "
-                "detr_mediapipe finds only people. If you change it, this stage and all later ones run again"
-            )
+    if "pose" in stages and entry.pose.backend == "mediapipe":
+        notice(
+            f"datasets.{dataset}.pose.backend is mediapipe, which also takes animals and things for people: "
+            "detr_mediapipe finds only people. If you change it, this stage and all later ones run again"
+        )
 
 
 def list_missing(stages: set[str], dataset: str, all_params: Params, *, tries_generator: bool = True) -> list[str]:

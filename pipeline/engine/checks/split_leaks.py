@@ -1,17 +1,17 @@
-"""Finds what makes test scores too good: training on a published test split, and the same footage in both splits."""
+"""Finds what makes test scores too good: training on a published test split, and a person in both splits."""
 
-from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 from pipeline import params
 from pipeline.engine.checks import duplicates
-from pipeline.errors import format_names
+from pipeline.engine.job_interface import Upstream
+from pipeline.errors import InputError, format_names
+from pipeline.io import manifest
 from pipeline.preprocessing.clips import groups, published_splits, raw_files
-from pipeline.preprocessing.clips.sources import VIDEOS, SourceSequence
-
-SHARED_FRAMES = 5
-"""A copy shares at least this many images. Unrelated videos may share a black frame."""
+from pipeline.preprocessing.clips.sources import VIDEOS, SourceSequence, faceforensics, find_sequences
 
 
 def warnings(
@@ -19,8 +19,6 @@ def warnings(
 ) -> Iterator[str]:
     """Yields the warnings, and a notice of copies. `sequences` includes the copies."""
     if not isinstance(source, params.Frames | params.VideoFiles):  # the others have a fixed split
-        if isinstance(source, params.Paired):
-            yield from copies(sequences, hashes)
         return
     duplicated = duplicates.find(dataset, source, sequences, hashes)
     yield from duplicated.notices(dataset)
@@ -36,17 +34,14 @@ def warnings(
                 "so its scores cannot be compared with "
                 "published ones: add the whole folder again with `vid2vid new --task`, or set source.splits"
             )
-    yield from copies(sequences, hashes)
     yield from divided_people(source, sequences)
 
 
 def divided_people(source: params.Source, sequences: Sequence[SourceSequence]) -> Iterator[str]:
     """Yields a warning if `source.test_share` goes by the names of files, although folders may name the people."""
-    if not isinstance(source, params.FaceForensics) or not source.test_share or source.splits or source.group_by:
-        return
-    is_tested = {sequence.listed_as: sequence.parameters["test_frames"] == "all" for sequence in sequences}
-    pattern = groups.default_pattern(is_tested)
-    members = groups.by_group(is_tested, pattern) if len(source.folders) == 1 else {}  # several are datasets
+    is_tested = {sequence.listed_as: sequence.parameters.get("test_frames") == "all" for sequence in sequences}
+    pattern = folders_of_people(source, [*is_tested])
+    members = groups.by_group(is_tested, pattern) if pattern else {}
     if divided := [group for group, own in members.items() if len({is_tested[path] for path in own}) > 1]:
         yield (
             f"warning: source.test_share puts videos of {format_names(divided)} into both splits: "
@@ -54,27 +49,39 @@ def divided_people(source: params.Source, sequences: Sequence[SourceSequence]) -
         )
 
 
-def copies(sequences: Sequence[SourceSequence], hashes: Mapping[str, str]) -> Iterator[str]:
-    """Yields a warning for each test sequence that has the same files as one for training."""
-    trained = {
-        hashes[file]: sequence for sequence in sequences for file in _train_and_test_files(sequence)[0] if hashes[file]
-    }
-    names = {sequence.name: sequence.files[0] if len(sequence.files) == 1 else sequence.name for sequence in sequences}
-    for sequence in sequences:
-        tested = {hashes[file] for file in _train_and_test_files(sequence)[1]}
-        for other, count in Counter(trained[sha256].name for sha256 in tested if sha256 in trained).items():
-            if other != sequence.name and count >= min(SHARED_FRAMES, len(sequence.files)):
-                yield (
-                    f"warning: {names[sequence.name]} is tested on, "
-                    f"but {names[other]} has the same footage and is trained on: remove one"
-                )
+def folders_of_people(source: params.Source, paths: list[str]) -> str | None:
+    """Returns the pattern of the folders that may name the people, if `source.test_share` ignores them."""
+    if not isinstance(source, params.FaceForensics) or not source.test_share or source.splits or source.group_by:
+        return None
+    pattern = groups.default_pattern(paths)
+    return pattern if len(source.folders) == 1 and groups.are_folders(paths, pattern) else None  # several are datasets
 
 
-def _train_and_test_files(sequence: SourceSequence) -> tuple[Sequence[str], Sequence[str]]:
-    """Returns the files for training, and those for testing. A video that is split counts only for training."""
-    test_frames = sequence.parameters.get("test_frames", 0)
-    if test_frames == "all":
-        return (), sequence.files
-    if not test_frames or not sequence.files or sequence.files[0].lower().endswith(VIDEOS):
-        return sequence.files, ()
-    return sequence.files[:-test_frames], sequence.files[-test_frames:]
+def sequence_groups(source: params.Source, files: list[str]) -> dict[str, str]:
+    """Returns the group of each sequence. It uses only the names of the files, because the footage may be absent."""
+    assert isinstance(source, params.Frames | params.VideoFiles)
+    unread: dict[str, Any] = {"sequences": None, "splits": None}
+    if isinstance(source, params.VideoFiles):
+        unread |= {"frames_per_second": None, "single_pass": True}
+        files = [file for file in files if file.lower().endswith(VIDEOS)]
+    paths = {sequence.name: sequence.listed_as for sequence in find_sequences(source.model_copy(update=unread), files)}
+    if pattern := source.group_by or folders_of_people(source, [*paths.values()]):
+        return {name: groups.group_of(path, pattern) for name, path in paths.items()}
+    return {name: faceforensics.person(path) for name, path in paths.items()}
+
+
+def split_facts(dataset: str, source: params.Source, upstream: Upstream) -> dict[str, Any]:
+    """Returns `groups`, the group of each used sequence, and `unusable`, the test sequences that gave no clips."""
+    rows = manifest.read_left_out(upstream.folders["clips"])
+    unusable = {row["clip"] for row in rows if row["item_key"] and not row["split"]}
+    has_groups = getattr(source, "group_by", None) or isinstance(source, params.FaceForensics)
+    files = sorted(row["path"] for row in raw_files.last_scan(dataset)) if has_groups or unusable else []
+    group_of: dict[str, str] = {}
+    with suppress(InputError, OSError):  # a clone may lack the footage and its tables
+        if has_groups:
+            group_of = sequence_groups(source, files)
+        if unusable:
+            unusable -= {one.name for one in find_sequences(source, files) if not one.parameters.get("test_frames")}
+    is_grouped = len(set(group_of.values())) < len(group_of)  # otherwise, a group is just a video
+    used = {row.get("sequence") for row in upstream.clips} if is_grouped else set()
+    return {"groups": {name: group for name, group in group_of.items() if name in used}, "unusable": sorted(unusable)}

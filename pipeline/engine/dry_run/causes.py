@@ -3,14 +3,11 @@
 import json
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
-from functools import reduce
-from operator import getitem
 from typing import Any
 
 from pydantic import ValidationError
 
 from pipeline import params, paths
-from pipeline.engine.cache import stage_outputs
 from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.checkpoints.model_records import count_training_videos
@@ -23,7 +20,6 @@ from pipeline.engine.targets import Target
 from pipeline.errors import format_names, with_unit
 from pipeline.inference import provenance
 from pipeline.io.manifest import Row
-from pipeline.params.file import Params
 from pipeline.runtime import source_code
 
 LOST = "a file of its output is lost or changed"
@@ -36,7 +32,7 @@ def list_changes(plan: StagePlan, last: RunRecord, now: RunRecord, inputs_before
     `inputs_before`: the inputs that the jobs have before the run.
     """
     keys = plan.keys
-    causes = [*changed_settings(keys.stage, keys.entry, last), *raised_version(keys, inputs_before, kept=False)]
+    causes = [*changed_settings(keys.stage, keys.entry, last), *raised_version(keys, inputs_before)]
     if last.inputs is None:
         return causes
     changed_files = [name for name in now.files if last.files.get(name, now.files[name]) != now.files[name]]
@@ -72,26 +68,11 @@ def possible_causes(keys: StageKeys, now: RunRecord, missing: list[str]) -> str:
     return f"{' or '.join([*now.files, *map(_module_path, now.edited), inputs])} has changed"
 
 
-def kept_version(keys: StageKeys, inputs: dict[str, Inputs]) -> str:
-    """Returns a remark if an older version has made an output that is still up to date."""
-    older = _older_versions(keys, inputs, kept=True)
-    return "; ".join(f"`vid2vid update` raises {what} from {old} to {new}" for what, old, new in older)
-
-
-def raised_version(keys: StageKeys, inputs: dict[str, Inputs], *, kept: bool) -> list[str]:
-    return [f"{what} is {new} (was {old})" for what, old, new in _older_versions(keys, inputs, kept=kept)]
-
-
-def _older_versions(keys: StageKeys, inputs: dict[str, Inputs], *, kept: bool) -> list[tuple[str, int, int]]:
-    """Returns the versions in the output that are not the installed ones: their name, and the old and new number.
-
-    `kept` chooses between those that the project still accepts, and those that it does not.
-    """
+def raised_version(keys: StageKeys, inputs: dict[str, Inputs]) -> list[str]:
+    """Returns a cause for each version in the output that is not the installed one."""
     old = keys.version_in_use(next(iter(inputs.values()))) if inputs and len(keys.versions) > 1 else None
-    if old is None or (old in keys.kept_versions) != kept:
-        return []
-    names = ("its version", f"the version of {keys.backend}")
-    return [(name, was, now) for name, was, now in zip(names, old, keys.versions[-1], strict=True) if was != now]
+    pairs = zip(("its version", f"the version of {keys.backend}"), old or (), keys.versions[-1], strict=False)
+    return [f"{name} is {now} (was {was})" for name, was, now in pairs if was != now]
 
 
 def changed_settings(stage: Stage, entry: params.Entry, last: RunRecord) -> list[str]:
@@ -110,20 +91,11 @@ def changed_settings(stage: Stage, entry: params.Entry, last: RunRecord) -> list
         changes = {name: cause for name, cause in changes.items() if name in used or not name.startswith("train.")}
     if (kind := last.settings.get("source", {}).get("kind", entry.source.kind)) != entry.source.kind:
         changes["source.kind"] = f"source.kind is {entry.source.kind} (was {kind})"
+    if last.settings.get("clips", {}).get("keep_older") and not entry.clips.keep_older:
+        changes["keep_older"] = "clips.keep_older is unset"
     if entry.recompute.get(stage.name, 0) != last.recompute:
         changes["recompute"] = "--recompute has asked for it" if stage.name in entry.recompute else "recompute is unset"
     return list(changes.values())
-
-
-def overruled_defaults(stage: Stage, dataset: str, all_params: Params) -> Iterator[str]:
-    """Yields a warning for each default that differs from dvc.lock, but that the entry sets itself."""
-    locked = stage_outputs.lock_entry(stage, dataset).get("params", {}).get(str(paths.PARAMS), {})
-    for section in filter(locked.__contains__, stage.section_names()):
-        defaults, own = all_params.as_written(section, dataset)
-        for name, _, new in _changed_values(section, locked[section], defaults):
-            with suppress(KeyError, TypeError):
-                if reduce(getitem, name.split(".")[1:], own) != new:
-                    yield f"warning: the default {name} has changed, but datasets.{dataset}.{name} overrules it"
 
 
 def _differences(before: dict[str, Any], now: dict[str, Any]) -> dict[str, str]:
@@ -180,6 +152,8 @@ def _changed_inputs(plan: StagePlan, before: dict[str, str], now: dict[str, str]
     causes += _clause([name for name in removed if name in STAGES], "is no longer used", "are no longer used")
     if "given" in changed:
         causes.append("the given maps have changed")
+    if "split_facts" in names + removed:
+        causes.append("the groups or the unusable test videos have changed")
     if "own_labels" in names + removed:
         causes.append(f"{paths.own_labels(plan.keys.dataset)} has changed")
     return causes

@@ -163,9 +163,8 @@ class DryRun:
         if not stage_outputs.is_whole(stage, dataset):
             return [causes.LOST]
         locked_values, hashes = locked.get("params", {}), paths.file_hashes(dataset)
-        version = self._params.version(stage.name, stage.version)
-        if (old := locked_values.get(str(paths.PARAMS), {}).get(f"versions.{stage.name}", version)) != version:
-            return [f"its version is {version} (was {old})"]
+        if raised := self._raised_version(target):
+            return raised
         recorded = locked_values.get(hashes.as_posix())  # a colleague may have committed other weights
         if (
             recorded
@@ -178,6 +177,15 @@ class DryRun:
         if dvc_lock.has_other_inputs(locked) or (reads_table and has_new_scan):
             return ["its inputs are not those in dvc.lock"]
         return []
+
+    def _raised_version(self, target: Target) -> list[str]:
+        """Compares the version with dvc.lock. Older clips that are kept do not count."""
+        stage = STAGES[target.stage]
+        locked = stage_outputs.lock_entry(stage, target.dataset).get("params", {}).get(str(paths.PARAMS), {})
+        version = self._params.version(stage.name, stage.version)
+        old = locked.get(f"versions.{stage.name}", version)
+        is_kept = stage.per == "sequence" and self._params.entry(target.dataset).clips.keep_older
+        return [] if old == version or is_kept else [f"its version is {version} (was {old})"]
 
     def _future_manifest(self, plan: StagePlan) -> list[Row]:
         """Returns the manifest after the run."""
@@ -192,8 +200,7 @@ class DryRun:
         changes |= plan.kind.has_outdated_files(target.folder)
         has_all_keys = not changes and plan.keys.in_use.issuperset(plan.chosen.values())
         if has_all_keys and stage_outputs.is_whole(stage, target.dataset):
-            remark = causes.kept_version(plan.keys, self._inputs_before(target, plan))
-            return StageForecast(target, rows, remark=remark, keys=plan.keys, record=now)
+            return StageForecast(target, rows, keys=plan.keys, record=now)
 
         unusable = stage_outputs.unusable_sequences(target.folder)
         not_stored = (name for name, key in plan.chosen.items() if not self._store.has(key, stage.files))
@@ -230,7 +237,9 @@ class DryRun:
         if before is None:
             return [causes.NOT_PULLED]
         if not stage_outputs.is_whole(plan.keys.stage, step.target.dataset):
-            return [causes.LOST, *causes.raised_version(plan.keys, inputs_before, kept=True)]
+            return [causes.LOST, *causes.raised_version(plan.keys, inputs_before)]
+        if raised := self._raised_version(step.target):  # its inputs have changed, too, so no key shows the old one
+            return raised
         other_data = causes.changed_training_data(step.target, plan.kind.upstream.clips)
         return other_data or [causes.possible_causes(plan.keys, now, list(step.missing))]
 

@@ -95,11 +95,10 @@ def _write_clip(trial: Trial, sequence: SourceSequence) -> None:
         "first_frame": footage.numbers[frames.start] if footage.numbers else frames.start,
     }
     folder.mkdir()
-    video_format, portable = entry.clips.video_format_of("train"), entry.has_portable_video
-    attributes = about | {"split": "train"}
-    labelled = clip_files.write(
-        fitted, folder / CLIP, footage, attributes, video_format=video_format, portable=portable
-    )
+    crop = {"picture": footage.picture, "boxes": boxes if footage.crop else None}
+    attributes = about | {"split": "train", "crop": crop}
+    video_format = entry.clips.video_format_of("train")
+    labelled = clip_files.write(fitted, folder / CLIP, footage, attributes, video_format=video_format)
     if footage.write_more:
         footage.write_more(folder / CLIP, frames, False)
     size = {"num_frames": len(frames), "height": entry.clips.height, "width": entry.clips.width}

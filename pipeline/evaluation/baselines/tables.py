@@ -18,8 +18,9 @@ from pipeline.evaluation.map_scores import true_labels
 from pipeline.evaluation.real_clips import RealClip, real_clips
 from pipeline.evaluation.report import page
 from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
-from pipeline.evaluation.report.score_table import TableRow, score_rows
+from pipeline.evaluation.report.score_table import TableRow, describe_left_out, score_rows
 from pipeline.evaluation.scoring import drop_unsuitable_metrics, score
+from pipeline.evaluation.seen_footage import SplitFacts, fair_test
 from pipeline.io import manifest
 from pipeline.params.metrics import METRICS, REAL, format_score
 from pipeline.preprocessing.conditions.maps import Maps
@@ -37,6 +38,7 @@ def run(
     shown: params.Report,
     dataset_name: str,
     context: StageContext,
+    split_facts: SplitFacts | None = None,
 ) -> None:
     """Writes `tables.csv` with the scores of each method, `index.html`, and the videos that it shows."""
     names = manifest.keys(methods)  # METHOD-SEED
@@ -44,7 +46,8 @@ def run(
     trained = {name: methods / name for name in names if name not in predictors}  # folders with videos
     first_seed = {name: folder for name, folder in trained.items() if name.endswith(f"-{settings.seeds[0]}")}
     vid2vid, media = methods / f"vid2vid-{settings.seeds[0]}", context.out / "media"
-    test = real_clips(clips, optical_flow, dataset, vid2vid)
+    all_clips = real_clips(clips, optical_flow, dataset, vid2vid)
+    test, about = fair_test(all_clips, clips, dataset, None, split_facts, context.for_clips)
     groups = _group_by_length(test, settings.long_frames)
     labels = true_labels(maps.folders.get("segmentation"), segmentation_model, test[0].name)
     score_clips = partial(score, partial(_videos, trained), labels=labels, for_clips=context.for_clips)
@@ -53,7 +56,7 @@ def run(
         for length, group in groups.items()
         if group
     }
-    table = _join_lengths(scores, list(trained), p)
+    table = _join_lengths(scores, list(trained), p).assign(footage=about["footage"])
     table.to_csv(context.out / "tables.csv", index=False)
     predictions = pd.DataFrame()
     if predictors:
@@ -67,6 +70,8 @@ def run(
         "clips": [_write_videos(clip, first_seed, maps.for_clip(clip.name), media, shown.crf) for clip in longest],
         "lengths": {length: [len(clip.times) for clip in group] for length, group in groups.items()},
         "test": _join_records([of_length["test"] for of_length in scores.values()]),
+        "footage": about["footage"],
+        "left_out": describe_left_out(about),
         "seeds": settings.seeds,
         "coarse_side": _coarse_side(vid2vid),
     }

@@ -18,10 +18,10 @@ from pipeline.evaluation import bootstrap
 from pipeline.evaluation.real_clips import ReadFrame, RealClip
 from pipeline.evaluation.report import page
 from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
-from pipeline.evaluation.report.score_table import WIDTH, TableRow, as_latex, as_lines, score_rows
+from pipeline.evaluation.report.score_table import WIDTH, TableRow, as_latex, as_lines, describe_left_out, score_rows
 from pipeline.inference.provenance import flat_settings
 from pipeline.io.tables import escape_formula
-from pipeline.params.metrics import BY_KEY, MIN_GROUPS, REAL, method_labels
+from pipeline.params.metrics import BY_KEY, MIN_GROUPS, REAL, TRAINING_FOOTAGE, method_labels
 from pipeline.training.curves import MAX_POINTS
 from pipeline.training.diagnostics import TEST_LOSS, TEST_WINDOWS
 
@@ -61,6 +61,14 @@ class ComparedMethod:
         baseline = replace(self, settings={}, losses=None, note="", is_baseline=True)
         return [replace(baseline, label=label, key=key) for key, label in labels.items()]
 
+    def clip_frames(self) -> dict[str, int]:
+        """Returns the number of scored frames of each clip."""
+        return {row["clip"]: row["frames"] for row in self.scores["clips"] if row["method"] == self.key}
+
+    @property
+    def scored_copies(self) -> int:
+        return sum(t >= _given(self.scores["test"]) for t in self.copies)
+
     def clip_scores(self, groups: Mapping[str, str]) -> pd.DataFrame:
         own = [row for row in self.scores["clips"] if row["method"] == self.key]
         return pd.DataFrame([{"group": groups.get(row["clip"], ""), **row, "method": self.label} for row in own])
@@ -83,14 +91,17 @@ def write(
     """
     labels = [method.label for method in methods]
     clip_scores = [method.clip_scores(groups) for method in methods]
-    cropped = [number for number, method in enumerate(methods) if method.is_cropped]
-    scores = score_rows([method.scores[method.key] for method in methods], ranked=True, unranked=cropped)
+    frames = [(method.clip_frames(), _given(method.scores["test"])) for method in methods]
+    is_fair = bool(groups) and all(own == frames[0] for own in frames)
+    unranked = _unranked(methods) if is_fair else range(len(methods))
+    scores = score_rows([method.scores[method.key] for method in methods], ranked=True, unranked=unranked)
+    paired = clip_scores if is_fair else []
     settings = _differing([method.settings for method in methods])
-    unrounded = [_with_intervals(_unrounded(row, methods), clip_scores) for row in scores]
-    scores = [_with_intervals(row, clip_scores) for row in scores]
+    unrounded = [_with_intervals(_unrounded(row, methods), paired) for row in scores]
+    scores = [_with_intervals(row, paired) for row in scores]
     rows = [*settings, *scores]
     test = dict(chain(*(method.scores["test"].items() for method in reversed(methods))))
-    notes = _notes(methods, scores, test, num_groups=clip_scores[0]["group"].nunique() if groups else 0)
+    notes = _notes(methods, scores, test, num_groups=clip_scores[0]["group"].nunique() if is_fair else 0)
     shown = clips[:: max(1, len(clips) // SHOWN_CLIPS)][:SHOWN_CLIPS]
     out.mkdir()
     _write_table(out / TABLE, labels, [*settings, *unrounded], " ".join(notes))
@@ -100,14 +111,21 @@ def write(
         "name": " and ".join(labels),
         "labels": labels,
         "rows": rows,
-        "notes": notes,
+        "notes": ["The best scores are marked."] * is_fair + notes,
         "files": FILES,
         "chart": _chart(methods),
         "clips": [_write_videos(clip, [one for one in methods if not one.is_baseline], out) for clip in shown],
         "test": test,
     }
     page.write(out, "comparison.html.j2", values)
-    return [*as_lines(labels, rows), "", *textwrap.wrap(" ".join(["* marks the best.", *notes]), WIDTH)]
+    return [*as_lines(labels, rows), "", *textwrap.wrap(" ".join(["* marks the best."] * is_fair + notes), WIDTH)]
+
+
+def _unranked(methods: Sequence[ComparedMethod]) -> list[int]:
+    """Returns the methods that are scored on other pixels, on copied frames, or alone on their training footage."""
+    seen = [n for n, one in enumerate(methods) if TRAINING_FOOTAGE in one.scores["test"].get("footage", "")]
+    flattered = seen if len(seen) < len(methods) else []
+    return [n for n, one in enumerate(methods) if one.is_cropped or one.scored_copies or n in flattered]
 
 
 def _unrounded(row: TableRow, methods: Sequence[ComparedMethod]) -> TableRow:
@@ -119,10 +137,9 @@ def _unrounded(row: TableRow, methods: Sequence[ComparedMethod]) -> TableRow:
 
 def _with_intervals(row: TableRow, clip_scores: list[pd.DataFrame]) -> TableRow:
     assert row.metric
-    first, *others = clip_scores
     texts = [""] * len(clip_scores)
-    for number, other in enumerate(others, start=1):
-        if interval := bootstrap.difference_interval(first, other, row.metric.key):
+    for number, other in enumerate(clip_scores[1:], start=1):
+        if interval := bootstrap.difference_interval(clip_scores[0], other, row.metric.key):
             low, high = interval
             texts[number] = f"[{low:+.{row.decimals}f}, {high:+.{row.decimals}f}]" + ("†" if low <= 0 <= high else "")
     return replace(row, uncertainties=texts if any(texts) else ())
@@ -132,9 +149,13 @@ def _notes(methods: Sequence[ComparedMethod], rows: list[TableRow], test: dict[s
     """Returns the sentences that explain the table."""
     of_methods = [*dict.fromkeys(method.note for method in methods if method.note)]
     for method in methods:
-        if copies := sum(t >= _given(method.scores["test"]) for t in method.copies):
-            copied = with_unit(copies, "copied real frame")
-            of_methods.append(f"The scores of {method.label} include {copied} of each clip.")
+        if method.scored_copies:
+            copied = with_unit(method.scored_copies, "copied real frame")
+            of_methods.append(f"The scores of {method.label} include {copied} of each clip, so it is not ranked.")
+        if "footage" in (own := method.scores["test"]) and not method.is_baseline:
+            of_methods.append(f"{method.label} is tested on {own['footage']}.")
+    if left_out := describe_left_out(test):
+        of_methods.append(left_out.strip())
     conditions = [
         {"the number of skipped first frames": _given(one.scores["test"])} | one.scored_with for one in methods
     ]
@@ -142,7 +163,7 @@ def _notes(methods: Sequence[ComparedMethod], rows: list[TableRow], test: dict[s
         values = ", ".join(f"{cell} for {method.label}" for cell, method in zip(row.cells, methods, strict=True))
         of_methods.append(f"The methods are not scored alike: {row.name} is {values}.")
     if not num_groups:
-        return ["The test clips differ, so the scores cannot be compared.", *of_methods]
+        return ["The test clips or their frames differ, so the scores cannot be compared.", *of_methods]
     size = f"{test['frames']:,} frames in {with_unit(test['clips'], 'clip')} of {with_unit(num_groups, 'group')}"
     notes = [
         f"Scores of {size}"

@@ -46,7 +46,7 @@ function mark(clips, isMarked) {
 }
 
 function showMarks() {
-  const names = page.clips.map(clip => clip.name).filter(name => marked.has(name)).sort();
+  const names = [...marked].sort();
   $("count").textContent = names.length;
   $("line").textContent = `dataset: {${otherSettings}exclude: [${names.map(name => JSON.stringify(name)).join(", ")}]}`;
   $("copy").textContent = "Copy the line";

@@ -16,7 +16,8 @@ from jaxtyping import Bool, UInt8
 
 from pipeline import params
 from pipeline.context import StageContext
-from pipeline.evaluation.report import lookalikes, page
+from pipeline.evaluation import lookalikes
+from pipeline.evaluation.report import page
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.manifest import Row
@@ -194,7 +195,7 @@ def rank_clips(clips: list[Row], quality: Path, limits: dict[str, float | None])
     for clip in track(clips, "reading the clips" if len(clips) > MANY_CLIPS else "", len(clips)):
         file = arrays.reading(quality / clip["clip"] / "quality.zip")
         results[clip["clip"]] = file.attributes
-        if "thumbnails" in file:  # a project keeps the results of an older release until it is updated
+        if "thumbnails" in file:
             with_thumbnails.append(clip)
             thumbnails.append(file["thumbnails"][0])
     originals = lookalikes.find_replays(with_thumbnails, thumbnails) | lookalikes.find_originals(
@@ -264,9 +265,13 @@ def _card(row: Row, flaws: list[Flaw], limits: dict[str, float | None]) -> dict[
 
 
 def clips_to_exclude(ranked: pd.DataFrame) -> list[str]:
-    """Returns the clips with a score above 1, but none of a split if these are more than half of its clips."""
-    above = ranked["score"] > 1
-    return sorted(ranked[above & (above.groupby(ranked["split"]).transform("mean") <= 0.5)]["clip"])
+    """Returns the training clips with a score above 1, unless these are more than half of them.
+
+    Leaving out difficult test clips would flatter the scores.
+    """
+    training = ranked[ranked["split"] == "train"]
+    above = training["score"] > 1
+    return sorted(training[above]["clip"]) if above.mean() <= 0.5 else []
 
 
 def _save_pictures(

@@ -7,6 +7,7 @@ import json
 import shutil
 from collections.abc import Callable, Hashable, Mapping
 from fractions import Fraction
+from itertools import accumulate
 from pathlib import Path
 from typing import Any
 
@@ -17,13 +18,13 @@ from pipeline import params, paths
 from pipeline.context import StageContext
 from pipeline.evaluation.report import page
 from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
-from pipeline.evaluation.report.score_table import score_rows
+from pipeline.evaluation.report.score_table import ModelScores
 from pipeline.inference import provenance
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
 from pipeline.params.extra_maps import INPUT
-from pipeline.params.metrics import CUSTOM_LABEL, REAL, WARPED_REFERENCE, method_labels
+from pipeline.params.metrics import CUSTOM_LABEL, WARPED_REFERENCE
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.segmenter.scores import label_scores
@@ -34,6 +35,13 @@ STILLS = 5
 """Number of frames in the picture that shows a clip from the first frame to the last."""
 PREVIEWS = 3
 """Number of preview images from the training."""
+CURVES = {
+    "test_perceptual": "How different test frames look from the real ones. If it rises, the model overfits.",
+    "perceptual": "How different training frames look from the real ones.",
+    "reconstruction": "How far the colours of training frames are from the real ones.",
+    "generator_total": "The weighted sum of all losses of the generator.",
+}
+"""The columns of losses.csv that the page shows."""
 
 ShownAs = Callable[[tuple[PlayerVideo, ...], Path, Path, int], tuple[PlayerVideo, ...]]
 """Can replace the videos of a clip.
@@ -56,6 +64,8 @@ def run(
 ) -> None:
     """Writes `index.html`, and the videos and pictures that it shows."""
     test_clips = read_index(dataset, "test")
+    left_out = json.loads((evaluate / "metrics.json").read_text())["test"].get("left_out", {})
+    test_clips = test_clips[~test_clips["clip"].isin(left_out)]
     longest_first = test_clips.sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
     clip = longest_first[0]["clip"]
     kind = maps.for_clip(clip).kind
@@ -104,8 +114,7 @@ def _label_miou(clips: Path, maps: Maps, clip: str) -> float | None:
 def score_values(evaluate: Path, real: str, *, is_custom: bool = False) -> dict[str, Any]:
     """Returns the values for the table of scores. `real` is the name of the real video there."""
     scores = json.loads((evaluate / "metrics.json").read_text())
-    methods = {key: real if key == REAL else label for key, label in method_labels(scores, is_custom=is_custom).items()}
-    return {"rows": score_rows([scores[key] for key in methods]), "methods": methods, "scores": scores}
+    return {"table": ModelScores.of(scores, is_custom=is_custom, real=real), "scores": scores}
 
 
 def training_values(train: Path, p: params.Train, media: Path | None) -> dict[str, Any]:
@@ -116,11 +125,20 @@ def training_values(train: Path, p: params.Train, media: Path | None) -> dict[st
         remarks = train / "remarks.txt"
     return {
         "remarks": remarks.read_text().splitlines() if remarks.is_file() else [],
-        "curves": loss_curves(pd.read_csv(paths.losses(train))),
+        **_curve_values(pd.read_csv(paths.losses(train)), p),
         "previews": _copy_previews(train, media) if media else [],
         "settings": provenance.flat_settings(record.get("settings") or {"train": p.model_dump(mode="json")}),
         "record": provenance.summary(record),
     }
+
+
+def _curve_values(losses: pd.DataFrame, p: params.Train) -> dict[str, Any]:
+    """Returns the curves that say most, and the places at which a phase ends, in percent of their width."""
+    meanings = CURVES | dict.fromkeys(p.own_terms(), "Your custom loss.")
+    curves = loss_curves(losses[["step", *(term for term in meanings if term in losses)]], from_zero=False)
+    last = losses["step"].max()
+    ends = [100 * end / last for end in accumulate(phase.steps for phase in p.phases()) if end < last]
+    return {"curves": curves, "meanings": meanings, "phase_ends": ends, "last_step": last}
 
 
 def _write_videos(

@@ -7,10 +7,12 @@ import re
 import unicodedata
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from itertools import zip_longest
 from math import floor, isfinite, log10
 from typing import Any
 
-from pipeline.params.metrics import METRICS, Metric, format_score
+from pipeline.errors import format_names, with_unit
+from pipeline.params.metrics import METRICS, REAL, Metric, format_score, method_labels
 
 WIDTH = 100
 """Of a table in the terminal, in characters."""
@@ -86,6 +88,47 @@ def score_rows(
     return rows
 
 
+@dataclass(frozen=True)
+class ModelScores:
+    """The scores of `evaluate`, as the report, the terminal and the Prefect UI show them."""
+
+    labels: list[str]
+    """The model, its baselines, and the ground truth."""
+    rows: list[TableRow]
+    result: str
+    """One sentence that says who wins, and on what footage."""
+
+    @classmethod
+    def of(cls, scores: Mapping[str, Any], *, is_custom: bool = False, real: str = "real video") -> "ModelScores":
+        """`scores`: the content of metrics.json. `real`: the name of the ground truth."""
+        names = method_labels(scores, is_custom=is_custom)
+        truth = [n for n, method in enumerate(names) if method == REAL]
+        rows = score_rows([scores[method] for method in names], ranked=True, unranked=truth)
+        model, *baselines = (label for method, label in names.items() if method != REAL)
+        labels = [model, *(f"{label} (baseline)" for label in baselines), *[f"{real} (ground truth)"] * len(truth)]
+        contested = [row for row in rows if row.cells[0] != "–" and set(row.cells[1 : 1 + len(baselines)]) - {"–"}]
+        where = f"On {scores['test'].get('footage', 'test footage')} ({with_unit(scores['test']['frames'], 'frame')})"
+        left_out = describe_left_out(scores["test"])
+        if not contested:
+            return cls(labels, rows, f"{where}, {model} has no baseline to compare with.{left_out}")
+        first, wins = contested[0], sum(0 in row.best for row in contested)
+        assert first.metric
+        if first.best == [0]:
+            verdict = f"{model} beats every baseline"
+        else:
+            rival = baselines[first.best[-1] - 1]
+            verdict = f'the baseline "{rival}" {"equals" if 0 in first.best else "beats"} {model}'
+        count = f"{model} is best in {wins} of {len(contested)} scores"
+        result = f"{where}, {verdict} in the most important score, {first.metric.label}; {count}."
+        return cls(labels, rows, result + left_out)
+
+
+def describe_left_out(test: Mapping[str, Any]) -> str:
+    """Returns a sentence to append to another one, if test footage is not scored. `test`: that part of metrics.json."""
+    names = [f"{name} ({reason})" for name, reason in test.get("left_out", {}).items()]
+    return f" Test footage that is not scored: {format_names(names, most=3)}." if names else ""
+
+
 def _winners(by_column: Mapping[int, Any], metric: Metric) -> list[int]:
     values = by_column.values()
     best = {"lower": min(values), "higher": max(values), "near 1": min(values, key=lambda value: abs(value - 1))}
@@ -95,7 +138,8 @@ def _winners(by_column: Mapping[int, Any], metric: Metric) -> list[int]:
 def as_lines(labels: Sequence[str], rows: Sequence[TableRow]) -> list[str]:
     """Returns the table within WIDTH characters. Long cells are shortened, and many columns go into several blocks."""
     unmarked = " " if any(row.best for row in rows) else ""
-    table = [["", *(label + unmarked for label in labels)]]
+    parts = [re.split(r" (?=\((?:baseline|ground truth)\)$)", label) for label in labels]  # a role gets its own line
+    table = [["", *(text + unmarked for text in line)] for line in zip_longest(*parts, fillvalue="")]
     for row in rows:
         table.append([row.name, *(cell + ("*" if n in row.best else unmarked) for n, cell in enumerate(row.cells))])
         if any(row.uncertainties):
@@ -136,7 +180,7 @@ def as_latex(labels: Sequence[str], rows: Sequence[TableRow], caption: str) -> s
         r"% Needs \usepackage{booktabs}",
         r"\begin{table*}",
         r"\centering\small",
-        rf"\caption{{{_escape_latex(caption)} The best values are bold.}}",
+        rf"\caption{{{_escape_latex(caption)}{' The best values are bold.' * any(row.best for row in rows)}}}",
         r"\label{tab:comparison}\medskip",
         rf"\begin{{tabular}}{{l{'c' * LATEX_COLUMNS}}}",
         r"\toprule",

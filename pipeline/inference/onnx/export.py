@@ -16,6 +16,7 @@ import json
 import shutil
 import warnings
 import zlib
+from dataclasses import asdict
 from pathlib import Path
 from typing import Any
 
@@ -85,7 +86,7 @@ def describe(
         "height": example.size[1],
         "still": example.still is not None,
         "classes": palette.as_attributes()["classes"] if palette else [],
-        "extra_maps": [condition.as_json() for condition in generator.kind if isinstance(condition, ExtraMapCondition)],
+        "extra_maps": [asdict(condition) for condition in generator.kind if isinstance(condition, ExtraMapCondition)],
         "void": 255,
         "frames_per_second": example.frames_per_second,
         "things": len(example.objects.get("label", ())),

@@ -44,19 +44,15 @@ def read_frames(files: Sequence[Path], pages: Sequence[int] = ()) -> Iterator[UI
 class ImageSequence:
     """The images of a recording. What holds for all of them is found once, when it is first needed."""
 
-    def __init__(self, files: Sequence[Path], pages: Sequence[int] = (), *, accurate: bool = False) -> None:
-        """Opens no file yet.
-
-        `accurate`: apply colour profiles before 16 bits are reduced to 8. Otherwise, dark colours of linear images get
-        steps.
-        """
-        self._files, self._pages, self._accurate = files, pages, accurate
+    def __init__(self, files: Sequence[Path], pages: Sequence[int] = ()) -> None:
+        """Opens no file yet."""
+        self._files, self._pages = files, pages
         self._limits = cache(partial(_black_and_white, files, pages))
         self._any_visible = cache(partial(_any_visible, files, pages))
 
     def read(self, frames: range) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
         part = slice(frames.start, frames.stop)
-        for rgb, alpha in _read_pages(self._files[part], self._pages[part], accurate=self._accurate):
+        for rgb, alpha in _read_pages(self._files[part], self._pages[part]):
             if rgb.dtype != np.uint8:
                 black, white = self._limits()
                 known = np.nan_to_num(rgb.astype(np.float32), nan=black, posinf=white, neginf=black)
@@ -81,7 +77,7 @@ def read_layer(
     path: Path, *, use_profile: bool = True
 ) -> tuple[UInt8[np.ndarray, "h w 3"], UInt8[np.ndarray, "h w"] | None]:
     """Returns the colours of an image, and its opacity if it has an alpha channel."""
-    ((rgb, alpha),) = _read_pages([path], (), accurate=True, use_profile=use_profile)
+    ((rgb, alpha),) = _read_pages([path], (), use_profile=use_profile)
     if rgb.dtype.kind == "u":  # 16 bits have their whole range: a single dark image says nothing about the bits in use
         top_byte = rgb >> 8 * (rgb.itemsize - 1)
         return top_byte.astype(np.uint8), alpha
@@ -108,10 +104,8 @@ def read_exact(path: Path, modes: tuple[str, ...], rule: str) -> Image.Image:
     return image
 
 
-def _read_pages(
-    files: Sequence[Path], pages: Sequence[int], *, accurate: bool = False, use_profile: bool = True
-) -> Iterator[ColoursAndAlpha]:
-    """Yields the colours and the opacity of each page. Opens a file only once. `accurate`: see ImageSequence."""
+def _read_pages(files: Sequence[Path], pages: Sequence[int], *, use_profile: bool = True) -> Iterator[ColoursAndAlpha]:
+    """Yields the colours and the opacity of each page. Opens a file only once."""
     for path, group in groupby(zip(files, pages or [0] * len(files), strict=True), key=lambda pair: pair[0]):
         if not pages:
             require_one_page(path)
@@ -121,7 +115,8 @@ def _read_pages(
             for _, page in group:
                 if page:
                     file.seek(page)
-                needs_all_bits = accurate and has_deep_pixels(file) and is_other_than_srgb(file)
+                # A profile is applied before 16 bits are reduced to 8, or dark colours of linear images get steps.
+                needs_all_bits = has_deep_pixels(file) and is_other_than_srgb(file)
                 stored = _read_stored(path, file) if needs_all_bits else None
                 yield stored.in_8_bits() if stored else _colours_and_alpha(_load_upright(file))
 

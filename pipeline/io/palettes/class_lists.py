@@ -67,7 +67,7 @@ def _with_colours(classes: list[tuple[int, str]], path: Path) -> list[class_tabl
     if large := [id_ for id_, _ in classes if id_ > VOID]:
         raise InputError(f"{path}: has the id {large[0]}, but ids end at {VOID}: renumber the classes and the labels")
     if canonical(last := dict(classes).get(VOID, "void")) != canonical("void"):
-        notice(f"warning: {path}: {last} has the id {VOID}, which means no label: if it is a class, give it another id")
+        raise InputError(f"{path}: {last} has the id {VOID}, which means no label: renumber it, or name it void")
     rows = [class_tables.ClassRow(name, colours.voc_colour(id_), id_) for id_, name in classes if 0 <= id_ < VOID]
     (visible,) = colours.distinct_colours(1, [row.colour for row in rows])  # black would look like no label
     return [row._replace(colour=visible) if row.id == 0 and row.name.lower() != BACKGROUND else row for row in rows]

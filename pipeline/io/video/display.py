@@ -93,7 +93,7 @@ class DisplayProperties:
     ) -> UInt8[np.ndarray, "h w 3"]:
         """Converts a decoded frame to upright RGB.
 
-        Without `accurate`, the frame is a little too dark: see `source.accurate_colours`.
+        Without `accurate`, the frame is a little too dark, but the conversion is faster.
         `size`: the width and height to scale it to.
         """
         if self.colours:

@@ -130,7 +130,7 @@ def _resample(path: Path, seconds: list[float], frames_per_second: float, *, rat
     is_far = np.abs(new_times - np.take(seconds, nearest)) > median / 2 + TIME_TOLERANCE
     in_gaps = tuple(np.flatnonzero(is_gap[before] & is_far).tolist())
     if in_gaps:
-        change += f"; {len(in_gaps)} fill a gap, unless source.cut_at_gaps is true"
+        change += f"; {len(in_gaps)} fill a gap"
     changes = (change,) if rate_varies else ()
     return FrameSelection(copies.tolist(), _fraction(frames_per_second), rate_varies, changes, in_gaps)
 

@@ -22,7 +22,7 @@ from av.video.reformatter import Colorspace, Interpolation
 
 from pipeline.errors import InputError, as_input_error
 from pipeline.io.images.pixels import Picture, Region
-from pipeline.io.video.display import ACCURATE, BT709
+from pipeline.io.video.display import ACCURATE
 from pipeline.io.video.encoding import encoding
 from pipeline.io.video.planes import BT601, Format, with_even_size
 from pipeline.io.video.reformatting import reformat
@@ -45,12 +45,10 @@ AppendFrame = Callable[[Picture | Yuv420], None]
 
 
 @contextmanager
-def writing(
-    path: Path, rate: Fraction, index: dict[str, Any], *, portable: bool, format: int = 1
-) -> Iterator[AppendFrame]:
+def writing(path: Path, rate: Fraction, index: dict[str, Any], *, format: int = 1) -> Iterator[AppendFrame]:
     """Yields a function that appends a frame of a clip. If the first is a decoder's planes, the file gets their matrix.
 
-    At the end, `index` gets the JSON values that `StoredVideo` needs. `portable`: see `encoding_frames`.
+    At the end, `index` gets the JSON values that `StoredVideo` needs.
     """
     x264 = {"preset": PRESET, "g": str(GROUPS[format])}
     encode: AppendFrame | None = None
@@ -63,7 +61,7 @@ def writing(
                 matrix, size = (
                     (frame.matrix, frame.luma.shape) if isinstance(frame, Yuv420) else (None, frame.shape[:2])
                 )
-                encoder = encoding_frames(path, rate, CRF, portable=portable, x264=x264, planes_matrix=matrix)
+                encoder = encoding_frames(path, rate, CRF, x264=x264, planes_matrix=matrix)
                 encode = stack.enter_context(encoder)
             encode(frame)
 
@@ -77,20 +75,18 @@ def encoding_frames(
     rate: Fraction,
     crf: int,
     *,
-    portable: bool,
     x264: dict[str, str] | None = None,
     planes_matrix: int | None = None,
 ) -> Iterator[AppendFrame]:
     """Yields a function that appends a frame of a dataset. An odd width or height repeats the last column or row.
 
-    `portable`: use BT.601, because older readers assume it whatever the file says.
-    Also say that swscale samples chroma in the centre, because H.264's default is half a pixel to the left.
-    False gives the files of datasets without `source.reading`.
-    `planes_matrix` overrides `portable`. Planes with this matrix are encoded as they are.
+    Uses BT.601, because older readers assume it whatever the file says.
+    Also says that swscale samples chroma in the centre, because H.264's default is half a pixel to the left.
+    `planes_matrix` replaces BT.601. Planes with this matrix are encoded as they are.
     """
-    matrix = planes_matrix or (BT601 if portable else BT709)
+    matrix = planes_matrix or BT601
     colorspace = Colorspace.ITU601 if matrix == BT601 else Colorspace.ITU709
-    location = {"chroma_sample_location": "center"} if portable and not planes_matrix else {}
+    location = {} if planes_matrix else {"chroma_sample_location": "center"}
     options = location | (x264 or {})
     with encoding(path, rate, crf, generated=False, format=Format(matrix=matrix), x264=options) as encode:
 

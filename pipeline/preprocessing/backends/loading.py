@@ -59,8 +59,9 @@ def _import_build(section: params.Backend) -> Any:
 
 
 def own_hash(section: params.Backend) -> str | None:
-    """Returns the sha256 of a user's backend."""
-    return user_code.sha256(section.own_file) if section.own_file else None
+    """Returns the hash of a user's backend, and of the files that it imports."""
+    file = section.own_file
+    return user_code.sha256_with(file, user_code.tracked_imports(file).values()) if file else None
 
 
 def uses_segmentation_model(section: params.Segmentation) -> bool:

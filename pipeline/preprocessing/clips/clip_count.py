@@ -85,6 +85,8 @@ def most_clips(sequence: SourceSequence, root: Path, p: params.Clips, *, look: b
     if not look or test_frames is None or sequence.is_still:
         return {"train": int(test_frames != "all"), "test": int(test_frames != 0)}
     frames = _num_frames(sequence, root)
+    if test_frames == "end":  # the cuts decide how many frames each split gets
+        return max_clips_per_split(frames, frames, p, may_have_cuts=True)
     test = frames if test_frames == "all" else min(test_frames, frames)
     return max_clips_per_split(frames - test, test, p, may_have_cuts=bool(sequence.files))
 

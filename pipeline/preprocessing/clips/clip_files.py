@@ -33,11 +33,10 @@ def write(
     made_by: dict[str, Any],
     *,
     video_format: int | None = None,
-    portable: bool = True,
 ) -> int:
     """Writes all files to the new folder `folder`. Returns the number of frames with labels.
 
-    `video_format`, `portable`: see `stored.writing`. Without a format, frames are lossless.
+    `video_format`: see `stored.writing`. Without a format, frames are lossless.
     """
     folder.mkdir()
     known: dict[str, list[int]] = {name: [] for name in FILES}  # numbers of the frames that have this ground truth
@@ -59,7 +58,7 @@ def write(
             )
             for name in files
         }
-        frames_writer = _writing_frames(folder, footage, dict(made_by), video_format=video_format, portable=portable)
+        frames_writer = _writing_frames(folder, footage, dict(made_by), video_format=video_format)
         append_frame = stack.enter_context(frames_writer)
         for t, frame in enumerate(frames):
             append_frame(frame.planes or frame.rgb)
@@ -94,12 +93,12 @@ def _append_optical_flow(writer: arrays.Writer, frame: SourceFrame, t: int) -> N
 
 @contextmanager
 def _writing_frames(
-    folder: Path, footage: Footage, attributes: dict[str, Any], *, video_format: int | None, portable: bool
+    folder: Path, footage: Footage, attributes: dict[str, Any], *, video_format: int | None
 ) -> Iterator[Callable[[Any], None]]:
     with arrays.writing(folder / "frames.zip", attributes) as writer:
         if video_format:
             rate, index = Fraction(footage.frames_per_second), attributes.setdefault("video", {})
-            with stored.writing(folder / VIDEO, rate, index, portable=portable, format=video_format) as append:
+            with stored.writing(folder / VIDEO, rate, index, format=video_format) as append:
                 yield append
         else:
             yield partial(writer.append, "rgb")

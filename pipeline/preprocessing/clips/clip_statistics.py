@@ -36,9 +36,8 @@ BLUR_SIGMA = 0.7
 class ClipMeter:
     """Measures a clip while its frames pass through."""
 
-    def __init__(self, num_frames: int, frames_per_second: str, *, normalize_contrast: bool = False) -> None:
-        """Chooses the frames to measure. `normalize_contrast` denoises and amplifies dark ones, only for `motion`."""
-        self._normalize_contrast = normalize_contrast
+    def __init__(self, num_frames: int, frames_per_second: str) -> None:
+        """Chooses the frames to measure."""
         rate = float(Fraction(frames_per_second))
         self._gap = min(num_frames - 1, max(1, round(GAP_SECONDS * rate)))
         self._seconds = max(1, self._gap) / rate
@@ -55,8 +54,8 @@ class ClipMeter:
                 scale = SIDE / max(grey.shape)
                 height, width = (max(WINDOW, round(side * scale)) for side in grey.shape)
                 self._thumbnails[t] = resized(grey, (width, height))
-                if self._normalize_contrast:  # slow motion changes a dark thumbnail by less than one grey level
-                    self._unrounded[t] = resized(grey.astype(np.float32), (width, height))
+                # Slow motion changes a dark thumbnail by less than one grey level.
+                self._unrounded[t] = resized(grey.astype(np.float32), (width, height))
                 if t in self._starts:
                     self._sharpness.append(cv2.meanStdDev(cv2.Laplacian(grey, cv2.CV_16S))[1].item())
             yield frame
@@ -72,10 +71,8 @@ class ClipMeter:
         return {name: round(float(value), 3) for name, value in values.items()}
 
     def _pair(self, start: int) -> list[Grey]:
-        """Returns the two thumbnails to track. If they are normalized, both get the same gain and offset."""
+        """Returns the two thumbnails to track, denoised and amplified with the same gain and offset."""
         times = start, start + self._gap
-        if not self._normalize_contrast:
-            return [self._thumbnails[t] for t in times]
         pair = np.stack([cv2.GaussianBlur(self._unrounded[t], (0, 0), BLUR_SIGMA) for t in times])
         gain = CONTRAST / np.clip(pair.std(), CONTRAST / MAX_GAIN, CONTRAST)
         return [round_to_uint8(grey) for grey in (pair - pair.mean()) * gain + 128]

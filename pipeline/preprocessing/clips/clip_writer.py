@@ -12,7 +12,6 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.manifest import Row
-from pipeline.params.clips import MOST_ENLARGED
 from pipeline.preprocessing.clips import clip_files, overlaps, repeats
 from pipeline.preprocessing.clips.clip_statistics import ClipMeter
 from pipeline.preprocessing.clips.fit import crop_box, fit
@@ -70,9 +69,8 @@ class FootageWriter:
         if p.video_format_of(split):  # another encoder gives other frames, which need maps of their own
             video = file_sha256(folder / clip_files.VIDEO)
             row["key"] = key_of({"item": self.made_by["key"], "clip": row["clip"], "video": video})
-        if p.statistics:
-            upscaling = _upscaling(first, p, sequence.name, boxes[0] if boxes else None)
-            row |= meter.statistics() | {"upscaling": round(upscaling, 3)}
+        upscaling = _upscaling(first, p, sequence.name, boxes[0] if boxes else None)
+        row |= meter.statistics() | {"upscaling": round(upscaling, 3)}
         has_repeats = repeat_counter.has_repeats()
         return row | {"has_repeats": has_repeats, "labelled": labelled, "height": p.height, "width": p.width}
 
@@ -82,20 +80,18 @@ class FootageWriter:
         """Crops, scales and stores the frames. Returns how many have labels, and their measurements."""
         sequence, footage, p = self.sequence, self.footage, self.p
         fitted = (fit_to_clip(frame, p, sequence.name, boxes[t] if boxes else None) for t, frame in enumerate(frames))
-        normalize = sequence.parameters.get("normalize_contrast", False)
-        meter = ClipMeter(row["num_frames"], footage.frames_per_second, normalize_contrast=normalize)
+        meter = ClipMeter(row["num_frames"], footage.frames_per_second)
         attributes = {**self.made_by, **row, "source_kind": sequence.kind}
         if sequence.is_still:
             attributes["simulated_motion"] = True
         if footage.picture or boxes:
             attributes["crop"] = {"picture": footage.picture, "boxes": boxes}
         labelled = clip_files.write(
-            meter.measuring(fitted) if p.statistics else fitted,
+            meter.measuring(fitted),
             self.out / row["clip"],
             footage,
             attributes,
             video_format=p.video_format_of(row["split"]),
-            portable=sequence.parameters.get("portable_video", False) or p.video_format > 1,
         )
         return labelled, meter
 
@@ -138,11 +134,6 @@ def fit_to_clip(frame: SourceFrame, p: params.Clips, name: str, box: Box | None 
     if frame.planes:
         return frame
     box = box or crop_box(frame.rgb.shape[1], frame.rgb.shape[0], p.crop, name)
-    if not p.statistics and _upscaling(frame, p, name, box) > MOST_ENLARGED:  # statistics give a better warning
-        notice(
-            f"frames are upscaled to {p.width}x{p.height}, because the footage, or the face in it, is smaller: "
-            "see clips.width"
-        )
     return fit(frame, box, p.width, p.height, p.full_size)
 
 

@@ -95,9 +95,9 @@ def write_clips(
 
 def _read_planned(footage: Footage, planned: Planned, p: params.Clips) -> NumberedFrames:
     """Reads the frames of the clips, and converts and scales no more than the footage and the storage require."""
-    size = None if footage.crop or p.crop else (p.width, p.height)  # a crop is in pixels of the whole frame
     if not footage.read_part:
-        return enumerate(footage.covering(*size) if footage.covering and size else footage.frames)
+        return enumerate(footage.frames)
+    size = None if footage.crop or p.crop else (p.width, p.height)  # a crop is in pixels of the whole frame
     used = _used_frames(planned)
     frames = footage.read_part(_numbers_in_file(footage, used), size, _count_leading_yuv_frames(planned, p))
     return zip(used, frames, strict=False)
@@ -178,7 +178,7 @@ def _unused_rows(sequence: SourceSequence, footage: Footage, planned: Planned, p
         reason = "cuts, fades or frozen parts leave no room for it nearby: a lower clips.frames may fit"
         return [clip_row(sequence, whole, split, clip) | {"reason": reason} for split, clip in footage.unplaced]
     test_frames = sequence.parameters.get("test_frames", 0)
-    if p.fit_to_shots and test_frames != "all":
+    if test_frames == "end" or (p.fit_to_shots and test_frames != "all"):
         test_frames = sum(map(len, shots_by_split(footage, test_frames, p)["test"]))
     rows = list(_short_shot_rows(sequence, footage, planned, p)) if p.skip_short or p.fit_to_shots else []
     for frames in footage.transitions:

@@ -58,9 +58,11 @@ def rate_to_use(paths: Sequence[Path], *, estimate: bool = False) -> float | Non
         with suppress(BadFootage):
             readable[path] = probe(path)
     kept = _without_slow_videos(readable)
-    fastest = max((Fraction(of_video.frames_per_second) for of_video in kept.values()), default=Fraction())
+    own_rates = [Fraction(of_video.frames_per_second) for of_video in kept.values()]
+    fastest = max(own_rates, default=Fraction())
+    are_similar = all(own * NEARLY_AS_FAST >= fastest for own in own_rates)
     some_vary = any(of_video.rate_varies for of_video in kept.values())
-    if fastest <= FASTEST and not some_vary and len(kept) == len(readable):
+    if fastest <= FASTEST and are_similar and not some_vary and len(kept) == len(readable):
         return None
     rates = [30.0, 25.0, 20.0, 15.0, 10.0]
     if some_vary:
@@ -93,11 +95,11 @@ def _without_slow_videos(videos: Mapping[Path, video.VideoProperties]) -> dict[P
 
 
 def missing_rate_notice(paths: Sequence[Path], frames_per_second: float | None) -> str:
-    """Names the bare streams that store no rate. Returns an empty string if there are none."""
+    """Names the bare streams that store no rate. Raises InputError if there are some, and no rate is stated."""
     streams = [path for path in paths if path.suffix.lower().endswith(("264", "265", "hevc"))]
     if not (names := [str(path) for path in streams if _header_rate(path) is None]):
         return ""
     problem = f"no frame rate is stored in {format_names(names, most=1)}"
     if frames_per_second:
         return f"{problem}: all frames are used, and count as {frames_per_second:g} per second"
-    return f"warning: {problem}, so 25 per second is assumed: state the rate with --fps or source.frames_per_second"
+    raise InputError(f"{problem}: state the rate with --fps")

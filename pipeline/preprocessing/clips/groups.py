@@ -38,6 +38,11 @@ def default_pattern(paths: Collection[str]) -> str:
     return "*/" * len(shared) + GROUP
 
 
+def are_folders(paths: Collection[str], pattern: str) -> bool:
+    """Returns whether the groups are more than single sequences: folders of them, or several with similar names."""
+    return len(by_group(paths, pattern)) < len(paths) or any(path.count("/") > pattern.count("/") for path in paths)
+
+
 def take_turns(members: Mapping[str, Sequence[str]]) -> list[str]:
     """Orders all paths so that each group has one before any has another. Hashes shuffle groups and members."""
     ranked = [

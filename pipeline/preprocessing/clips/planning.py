@@ -19,6 +19,8 @@ FEWEST = 10
 TEST_CLIP = 49
 """The least length of spread test clips, if a video has several: a reference frame and three windows of FVD.
 Video diffusion models generate 4n + 1 frames, too."""
+END_SHARE, MAX_END = 0.2, 150
+"""Without `source.test_frames`, this share of a sequence is for testing, up to this many frames."""
 
 
 def clips_of_sequence(sequence: SourceSequence, footage: Footage, p: params.Clips) -> Planned:
@@ -45,6 +47,7 @@ def plan_clips(
     `labelled`: the frames that have labels, which `clips.spread` prefers.
     """
     may_be_empty = p.skip_short or p.fit_to_shots
+    test_frames = test_frames if test_frames == "all" else count_test_frames(footage, test_frames, p)
     if test_frames != "all" and test_frames > footage.num_frames and not may_be_empty:
         most = max(0, footage.num_frames - p.frames)  # leaves room for a training clip
         advice = f": set it to {most} or less" if most else ""
@@ -71,6 +74,16 @@ def plan_clips(
     else:
         test = limit_total_frames(test, p, length)
     return [*(("train", frames) for frames in train), *(("test", frames) for frames in test)]
+
+
+def count_test_frames(footage: Footage, test_frames: TestFrames, p: params.Clips) -> int:
+    """Returns them as a number. "end" gets at least a clip between two cuts, or else what one training clip leaves."""
+    if test_frames != "end":
+        return footage.num_frames if test_frames == "all" else test_frames
+    wanted = min(ceil(END_SHARE * footage.num_frames), MAX_END)
+    in_shots = footage.num_frames - _first_test_frame(footage, wanted, clip_length(footage, wanted, p))
+    rest = footage.num_frames - p.frames
+    return in_shots or (rest if rest >= FEWEST and not footage.shots else 0)
 
 
 def why_no_room(name: str, footage: Footage, clip_frames: int, test_frames: int) -> str:
@@ -172,12 +185,11 @@ def limit_total_frames(shots: list[range], p: params.Clips, shortest: int) -> li
 
 
 def shots_by_split(footage: Footage, test_frames: TestFrames, p: params.Clips) -> dict[str, list[range]]:
-    if test_frames == "all":
-        first_test = 0
-    elif p.fit_to_shots:
-        first_test = _first_test_frame(footage, test_frames, clip_length(footage, test_frames, p))
+    count = count_test_frames(footage, test_frames, p)
+    if p.fit_to_shots and test_frames != "all":
+        first_test = _first_test_frame(footage, count, clip_length(footage, count, p))
     else:
-        first_test = max(0, footage.num_frames - test_frames)
+        first_test = max(0, footage.num_frames - count)
     return {
         "train": _shots_in_range(footage, range(first_test)),
         "test": _shots_in_range(footage, range(first_test, footage.num_frames)),

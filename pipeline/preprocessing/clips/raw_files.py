@@ -151,11 +151,7 @@ def read_cached(read: Callable[[], dict[str, Any]], files: Sequence[Path], setti
 @cache
 def _hash_of_readers() -> str:
     """Returns a hash of the code that reads files."""
-    modules = (
-        module
-        for module in source_code.all_modules()
-        if module.startswith(("pipeline.io.", "pipeline.older_releases.conversions"))
-    )
+    modules = (module for module in source_code.all_modules() if module.startswith("pipeline.io."))
     return key_of({module: fingerprint.module_hash(module) for module in modules})
 
 

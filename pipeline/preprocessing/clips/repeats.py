@@ -86,8 +86,15 @@ class Repeats:
         return ""
 
 
-def warn_of_padding(path: Path, used_rate: str) -> None:
-    """Warns if the start of a video repeats frames regularly, as after a conversion to a higher rate."""
+class Padding(NamedTuple):
+    interval: float
+    """The mean number of frames from one image to the next."""
+    rate: float
+    """The highest frame rate that repeats no image."""
+
+
+def find_padding(path: Path) -> Padding | None:
+    """Finds regular repeats at the start of a video, as after a conversion to a higher rate."""
     whole = video.Video(path, accurate=False)
     greys = (cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY) for rgb in islice(whole, PADDING_FRAMES))
     new_pictures = []
@@ -95,16 +102,21 @@ def warn_of_padding(path: Path, used_rate: str) -> None:
         if not _are_alike(before, grey, PADDING):
             new_pictures.append(t)
         if len(new_pictures) == t == PADDING_PERIOD:
-            return
+            return None
     if len(new_pictures) < 2 * PADDING_PERIOD:
-        return
+        return None
     interval, first = np.polyfit(range(len(new_pictures)), new_pictures, 1)
     is_regular = np.abs(first + interval * np.arange(len(new_pictures)) - new_pictures).max() < 1
     without_repeats = whole.frames_per_second / int(np.diff(new_pictures).max())
-    if is_regular and interval > 1 + 1 / PADDING_PERIOD and Fraction(used_rate) > 1.01 * without_repeats:
+    return Padding(interval, float(without_repeats)) if is_regular and interval > 1 + 1 / PADDING_PERIOD else None
+
+
+def warn_of_padding(path: Path, used_rate: str) -> None:
+    if (padding := find_padding(path)) and Fraction(used_rate) > 1.01 * padding.rate:
+        images = video.Video(path, accurate=False).frames_per_second / padding.interval
         notice(
-            f"warning: {path.name} has only {whole.frames_per_second / interval:.0f} different images a second, "
-            f"so its clips repeat frames: set source.frames_per_second to {float(without_repeats):.5g} or less"
+            f"warning: {path.name} has only {images:.0f} different images a second, "
+            f"so its clips repeat frames: set source.frames_per_second to {padding.rate:.5g} or less"
         )
 
 

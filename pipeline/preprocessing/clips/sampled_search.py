@@ -18,7 +18,7 @@ from pipeline import params
 from pipeline.context import InParts
 from pipeline.preprocessing.clips import trimming
 from pipeline.preprocessing.clips.parts import PART_FRAMES
-from pipeline.preprocessing.clips.planning import Planned, limit_total_frames, plan_clips
+from pipeline.preprocessing.clips.planning import Planned, count_test_frames, limit_total_frames, plan_clips
 from pipeline.preprocessing.clips.shots import ShotSearch
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence
 from pipeline.preprocessing.clips.transitions import CONTEXT
@@ -51,8 +51,9 @@ def find_clips(
     split = "test" if test_frames == "all" else "train"
     test, before_test = list[range](), footage
     if test_frames != "all" and test_frames:
+        count = count_test_frames(footage, test_frames, p)
         second_half = _VideoPart(search, numbers[len(numbers) // 2 :], p)
-        test = _run_parts("placing test clips", [partial(second_half.last_shots, test_frames)], in_parts)
+        test = _run_parts("placing test clips", [partial(second_half.last_shots, count)], in_parts)
         if not test:
             return None
         before_test = replace(footage, num_frames=bisect_left(numbers, test[0].start))

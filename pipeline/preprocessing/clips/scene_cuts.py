@@ -1,7 +1,6 @@
 """Finds cuts in a video with PySceneDetect."""
 
 from collections.abc import Iterable, Iterator
-from dataclasses import replace
 from itertools import pairwise, repeat
 
 import cv2
@@ -10,8 +9,6 @@ from jaxtyping import UInt8
 
 from pipeline.io import arrays
 from pipeline.preprocessing.clips.changes import SuddenChanges
-from pipeline.preprocessing.clips.sources import Footage, SourceSequence
-from pipeline.runtime.progress import track
 
 DETECTOR_WIDTH = 256
 """Wider frames are scaled down to this width, in pixels. This saves time and removes noise."""
@@ -26,14 +23,12 @@ NEIGHBOURS = 2
 """Each frame is compared with this many before and after it."""
 
 
-def find_cuts(
-    frames: Iterable[UInt8[np.ndarray, "h w 3"]], threshold: float, *, ignore_flashes: bool = True
-) -> tuple[int, ...]:
+def find_cuts(frames: Iterable[UInt8[np.ndarray, "h w 3"]], threshold: float) -> tuple[int, ...]:
     """Returns the first frame of each shot, except the first shot.
 
     At a cut, the difference to the previous frame is at least `threshold` times as large as in the neighbouring frames.
-    A fast camera movement changes all frames alike, so it is not a cut. With `ignore_flashes`, neither is a flash of up
-    to three frames, nor the next picture of an animation that holds each for up to four.
+    A fast camera movement changes all frames alike, so it is not a cut. Neither is a flash of up to three frames,
+    nor the next picture of an animation that holds each for up to four.
     """
     from scenedetect import FrameTimecode  # type: ignore[import-untyped]
     from scenedetect.detectors import AdaptiveDetector  # type: ignore[import-untyped]
@@ -41,21 +36,10 @@ def find_cuts(
     detector = AdaptiveDetector(adaptive_threshold=threshold, min_scene_len=1, window_width=NEIGHBOURS)
     cuts: set[int] = set()
     changes, smaller = SuddenChanges(), map(_shrink_for_detector, frames)
-    for t, small in enumerate(_pad_ends(changes.watch(smaller) if ignore_flashes else smaller)):
+    for t, small in enumerate(_pad_ends(changes.watch(smaller))):
         # `_pad_ends` adds NEIGHBOURS frames at the start. The frame rate does not matter.
         cuts.update(cut.frame_num - NEIGHBOURS for cut in detector.process_frame(FrameTimecode(t, fps=25.0), small))
-    return tuple(sorted(changes.cuts(cuts, threshold) if ignore_flashes else cuts))
-
-
-def with_cuts(footage: Footage, sequence: SourceSequence, previews: Iterator[np.ndarray] | None = None) -> Footage:
-    """Adds the cuts that its pictures or their previews show, as the parameters of the sequence say."""
-    threshold = sequence.parameters["scene_threshold"]
-    if not threshold:
-        return footage
-    title = "finding cuts" if footage.num_frames > LONG else ""
-    pictures = track(previews or footage.pictures(), title, footage.num_frames)
-    cuts = find_cuts(pictures, threshold, ignore_flashes=sequence.parameters.get("ignore_flashes", False))
-    return replace(footage, shots=tuple(sorted({*footage.shots, *cuts})))
+    return tuple(sorted(changes.cuts(cuts, threshold)))
 
 
 def shot_ranges(cuts: Iterable[int], num_frames: int) -> list[range]:

@@ -1,4 +1,4 @@
-"""Finds the bars, fades and transitions of footage with `source.reading: 2`. It reads the frames once, part by part."""
+"""Finds the bars, fades and transitions of footage. It reads the frames once, part by part."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -37,8 +37,6 @@ class ShotSearch:
     num_frames: int
     threshold: float | None
     """None = transitions are not looked for."""
-    confirm: bool = False
-    """See `transitions.find`."""
     skips_fades: bool = True
     clip_size: tuple[int, int] | None = None
     """Frozen parts are looked for at this size, because downscaling removes noise. None = that of the frames."""
@@ -49,9 +47,8 @@ class ShotSearch:
     @classmethod
     def of(cls, sequence: SourceSequence, read: ReadPictures, num_frames: int) -> "ShotSearch":
         values = sequence.parameters
-        confirm = values.get("confirm_transitions", False)
         skips_fades = values.get("skip_fades", False)
-        return cls(read, num_frames, values["scene_threshold"], confirm, skips_fades, name=sequence.name)
+        return cls(read, num_frames, values["scene_threshold"], skips_fades, name=sequence.name)
 
     def gaps_around(self, frames: range, *, max_repeated: float | None) -> list[range]:
         """Returns what no clip may cross in these frames and their context. A cut before frame t is `range(t, t)`."""
@@ -108,7 +105,7 @@ class ShotSearch:
                         repeats.add(self._at_clip_size(grey))
                         yield grey, preview
 
-            measures = FrameMeasures.of(own_frames(), finds_credits=True)
+            measures = FrameMeasures.of(own_frames())
             measures = replace(measures, frozen=repeats.frozen())
             if not self.threshold:
                 return measures, []
@@ -118,7 +115,7 @@ class ShotSearch:
                 file.seek((frames.start - seen.start) * PREVIEW_WIDTH * PREVIEW_HEIGHT)
                 previews = (np.frombuffer(file.read(PREVIEW_WIDTH * PREVIEW_HEIGHT), np.uint8) for _ in frames)
                 greys = [transitions.shrink(one.reshape(PREVIEW_HEIGHT, PREVIEW_WIDTH)[crop]) for one in previews]
-                for mixed in with_heartbeats(transitions.find(greys, self.threshold, confirm=self.confirm)):
+                for mixed in with_heartbeats(transitions.find(greys, self.threshold)):
                     start, stop = frames.start + mixed.start, frames.start + mixed.stop
                     if start < window.stop and stop >= window.start:
                         found.append(range(start, stop))
@@ -168,8 +165,7 @@ def _join_overlapping(found: list[range]) -> list[range]:
 def is_asked_for(sequence: SourceSequence) -> bool:
     """Returns whether the parameters of a sequence need the results of this search."""
     values = sequence.parameters
-    has_use = values["scene_threshold"] or values.get("cut_bars") or values.get("skip_fades")
-    return bool(values.get("transitions") and has_use)
+    return bool(values["scene_threshold"] or values.get("cut_bars") or values.get("skip_fades"))
 
 
 def apply_transitions(footage: Footage, sequence: SourceSequence, found: Sequence[range]) -> Footage:

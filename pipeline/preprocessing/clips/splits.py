@@ -1,4 +1,4 @@
-"""Splits sequences into training and testing, by `source.splits`, or by `source.sequences` and the test groups."""
+"""Splits sequences into training and testing, by `source.splits`, or by their published split and their groups."""
 
 from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
@@ -8,7 +8,7 @@ from pipeline.errors import InputError, format_names
 from pipeline.io import folders, tables
 from pipeline.io.patterns import normalize
 from pipeline.preprocessing.clips import groups
-from pipeline.preprocessing.clips.published_splits import HELD_OUT, splits_of_sequences
+from pipeline.preprocessing.clips.published_splits import HELD_OUT, most_held_out, splits_of_sequences
 from pipeline.preprocessing.clips.sources.sequence_parameters import TestFrames
 from pipeline.runtime.progress import notice
 
@@ -20,20 +20,29 @@ SPLITS: dict[str, TestFrames | None] = {"train": 0, "test": "all", "none": None,
 """Value in the table -> test frames. Sequences with None are not used."""
 
 
+def at_end(source: Source | params.Paired, *, has_tests: bool = False) -> TestFrames:
+    """Returns the test frames of a training sequence. `has_tests`: other sequences are all for testing."""
+    if source.test_frames is None:
+        return 0 if has_tests else "end"
+    return source.test_frames
+
+
 def test_frames(
     source: Source,
     default: dict[str, TestFrames],
     files: Sequence[str] = (),
     files_by_sequence: Mapping[str, Sequence[str]] | None = None,
 ) -> dict[str, TestFrames]:
-    """Returns how many frames of each sequence are for testing, as a table says.
+    """Returns how many frames of each sequence are for testing, as a table or the published split says.
 
-    Sequences with the split `none` are left out. If there is no table, returns `default`, which has all sequences.
+    Sequences with the split `none` are left out. `default` has all sequences, and counts where nothing else does.
     `files`: all raw files. `files_by_sequence`: the files of each sequence, unless it is a video.
     """
     if not source.splits:
-        listed = _from_sequence_table(source, default, files, files_by_sequence) if source.sequences else default
-        held_out = _in_test_groups(source, default)
+        listed = _as_listed(source, default, files, files_by_sequence or {name: [name] for name in default})
+        held_out = _in_test_groups(source, default) | {name for name in listed if listed[name] == "all"}
+        if held_out and source.test_frames is None:
+            listed = {name: 0 if frames == "end" else frames for name, frames in listed.items()}
         return {name: "all" if name in held_out else frames for name, frames in listed.items()}
     path = paths.raw(source.path) / source.splits
     split_of = _read_split_table(path, default)
@@ -49,38 +58,45 @@ def test_frames(
     return {sequence: frames for sequence, frames in chosen.items() if frames is not None}
 
 
+def unknown_groups(source: params.Frames | params.VideoFiles, sequences: Collection[str]) -> str:
+    """Names the test groups that have none of these paths. Empty if there are none."""
+    members = groups.by_group(sequences, source.group_by or "")
+    unknown = format_names([name for name in map(normalize, source.test_groups) if name not in members])
+    return unknown and f"source.test_groups: there is no group {unknown} in {source.path}"
+
+
 def _in_test_groups(source: Source, sequences: Collection[str]) -> set[str]:
-    if not (source.group_by and source.test_groups):
+    if not (source.group_by and source.test_groups and sequences):
         return set()
     members, names = groups.by_group(sequences, source.group_by), [*map(normalize, source.test_groups)]
-    if unknown := [name for name in names if name not in members]:
-        problem = f"source.test_groups: there is no group {format_names(unknown)} in {source.path}"
+    if problem := unknown_groups(source, sequences):
         problem += f": choose from {format_names([*members], most=10) or 'none'}"
-        if unknown == names:
+        if members.keys().isdisjoint(names):
             raise InputError(problem)
         notice(f"warning: {problem}")
     return {sequence for name in names for sequence in members.get(name, ())}
 
 
-def _from_sequence_table(
-    source: Source,
-    default: dict[str, TestFrames],
-    files: Sequence[str],
-    files_by_sequence: Mapping[str, Sequence[str]] | None,
+def _as_listed(
+    source: Source, default: dict[str, TestFrames], files: Sequence[str], own_files: Mapping[str, Sequence[str]]
 ) -> dict[str, TestFrames]:
-    """Returns the test frames as `source.sequences` says. Files may have come or gone since it was written."""
-    path = paths.raw(str(source.sequences))
-    split_of = _read_split_table(path, default, "sequences")
+    """Returns the test frames as `source.sequences` says. A sequence without a row follows its published split."""
+    table = paths.raw(source.sequences) if source.sequences else None
+    split_of = _read_split_table(table, default, "sequences") if table else {}
     if not default.keys() <= split_of.keys():
-        rows = tables.read(path, ("sequence", "split"))
-        published_as = {row.get("published") for row in rows if row["split"].lower() == "test"}
-        tested = (published_as & set(HELD_OUT)) or set(HELD_OUT)
-        own_files = files_by_sequence or {name: [name] for name in default}
-        root = folders.root(paths.raw(source.path))
-        has_published = any(row.get("published") for row in rows)  # older KAIST datasets keep their split
-        for name, published in splits_of_sequences(root, files, own_files, kaist_sets=has_published).items():
-            if published in HELD_OUT:
-                split_of.setdefault(name, "test" if published in tested else "none")
+        rows = tables.read(table, ("sequence", "split")) if table else []
+        # Older KAIST datasets keep their split.
+        kaist_sets = source.test_frames is None or any(row.get("published") for row in rows)
+        published = splits_of_sequences(folders.root(paths.raw(source.path)), files, own_files, kaist_sets=kaist_sets)
+        if table:
+            published_as = {row.get("published") for row in rows if row["split"].lower() == "test"}
+            tested = (published_as & set(HELD_OUT)) or set(HELD_OUT)
+        else:
+            tested = {most_held_out(published[name] for name in default)}
+        # The user has chosen footage that is all held out, such as `frames: val`, to train on it.
+        if table or any(published[name] not in HELD_OUT for name in default):
+            for name in (name for name in published if published[name] in HELD_OUT):
+                split_of.setdefault(name, "test" if published[name] in tested else "none")
     # A sequence that `source.test_videos` or `source.test_sequences` names is used even if its split is none.
     used = {name: frames for name, frames in default.items() if split_of.get(name) != "none" or frames == "all"}
     used |= {name: 0 for name, frames in used.items() if split_of.get(name) == TRAIN_ONLY and frames != "all"}

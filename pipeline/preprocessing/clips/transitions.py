@@ -68,11 +68,11 @@ def shrink(grey: Grey) -> Grey:
     return cv2.resize(grey, (WIDTH, HEIGHT), interpolation=cv2.INTER_AREA)
 
 
-def find(greys: Sequence[Grey], threshold: float, *, confirm: bool = False) -> list[range]:
+def find(greys: Sequence[Grey], threshold: float) -> list[range]:
     """Returns the frames of each transition, which show both shots. A hard cut before frame t is `range(t, t)`.
 
     `greys` come from `shrink`. `threshold`: the least of the `strengths` of a transition.
-    `confirm`: reject gradual transitions that are only motion within one scene, such as a passing object.
+    Motion within one scene, such as a passing object, is no transition.
     """
     survived = survival(greys)
     found = _inserts(greys, survived[0], threshold)
@@ -89,9 +89,8 @@ def find(greys: Sequence[Grey], threshold: float, *, confirm: bool = False) -> l
                 found.append(mixed)
                 if len(mixed) > LONGEST and not (around >= WELL_TRACKED).all():
                     doubtful.append(mixed)
-    if confirm:
-        cuts = [mixed.start for mixed in found if not mixed]
-        found = [mixed for mixed in found if mixed not in doubtful or _is_confirmed(greys, mixed, cuts)]
+    cuts = [mixed.start for mixed in found if not mixed]
+    found = [mixed for mixed in found if mixed not in doubtful or _is_confirmed(greys, mixed, cuts)]
     return sorted(found, key=lambda mixed: mixed.start)
 
 

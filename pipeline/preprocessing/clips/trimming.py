@@ -1,6 +1,6 @@
 """Finds what a video editor adds to footage, and a model must not learn: black bars, fades and empty frames."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import compress, pairwise
 
@@ -16,7 +16,7 @@ from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.sources import Bars, Footage, SourceSequence
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters, copy_settings
 from pipeline.runtime.frame_lists import format_frames
-from pipeline.runtime.progress import notice, track
+from pipeline.runtime.progress import notice
 from pipeline.vision.boxes import Box
 from pipeline.vision.warping import Grey
 
@@ -86,12 +86,12 @@ class FrameMeasures:
     """The sum of their grey values."""
     thumbnails: UInt8[np.ndarray, "t side side"]
     excerpt_bars: Integer[np.ndarray, "excerpt 4"]
-    black: UInt8[np.ndarray, "_ side side"]
-    """Thumbnails of where the frames are pure black, with 255 for all pixels. Empty unless credits are looked for."""
+    black: UInt8[np.ndarray, "t side side"]
+    """Thumbnails of where the frames are pure black, with 255 for all pixels."""
     frozen: Bool[np.ndarray, " _"] = field(default_factory=lambda: np.zeros(0, bool))
 
     @classmethod
-    def of(cls, frames: Iterable[tuple[Grey, Grey]], *, finds_credits: bool = False) -> "FrameMeasures":
+    def of(cls, frames: Iterable[tuple[Grey, Grey]]) -> "FrameMeasures":
         """Takes each frame in grey, and a copy that may be smaller."""
         thumbnails, excerpt_bars, black = [], [], []
         for t, (grey, small) in enumerate(frames):
@@ -99,17 +99,15 @@ class FrameMeasures:
                 total, excerpt = np.zeros(grey.shape), np.zeros(grey.shape, np.float32)
             cv2.accumulate(grey, excerpt)
             thumbnails.append(_thumbnail(small))
-            if finds_credits:  # single pixels, because text is smeared in a small copy
-                samples = cv2.resize(grey, (SAMPLES, SAMPLES), interpolation=cv2.INTER_NEAREST)
-                black.append(_thumbnail((samples <= PURE_BLACK) * np.uint8(255)))
+            # Single pixels, because text is smeared in a small copy.
+            samples = cv2.resize(grey, (SAMPLES, SAMPLES), interpolation=cv2.INTER_NEAREST)
+            black.append(_thumbnail((samples <= PURE_BLACK) * np.uint8(255)))
             if (t + 1) % EXCERPT == 0:
                 excerpt_bars.append(all_bars(excerpt / EXCERPT, BLACK))
                 total += excerpt
                 excerpt[:] = 0
         bars = np.array(excerpt_bars, int).reshape(-1, 4)
-        return cls(
-            total + excerpt, np.array(thumbnails), bars, np.array(black, np.uint8).reshape(-1, THUMBNAIL, THUMBNAIL)
-        )
+        return cls(total + excerpt, np.array(thumbnails), bars, np.array(black))
 
     @classmethod
     def join(cls, parts: Iterable["FrameMeasures"]) -> "FrameMeasures":
@@ -148,22 +146,10 @@ class FrameMeasures:
         return Trim(whole, picture, kept, other_bars, finds_cards, frozenset(np.flatnonzero(self.frozen).tolist()))
 
 
-def find(
-    frames: Iterable[UInt8[np.ndarray, "h w 3"]],
-    shrink: Callable[[Picture], Picture] | None = None,
-    *,
-    finds_credits: bool = False,
-) -> Trim:
-    """Returns the bars and fades of a sequence. Reads the frames once.
-
-    `shrink` gets each frame, and returns a smaller copy in which fades are found faster.
-    """
-
-    def in_grey(rgb: Picture) -> tuple[Grey, Grey]:
-        grey = cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)
-        return grey, cv2.cvtColor(shrink(rgb), cv2.COLOR_RGB2GRAY) if shrink else grey
-
-    return FrameMeasures.of(map(in_grey, frames), finds_credits=finds_credits).trim()
+def find(frames: Iterable[Picture]) -> Trim:
+    """Returns the bars and fades of a sequence. Reads the frames once."""
+    greys = (cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY) for rgb in frames)
+    return FrameMeasures.of((grey, grey) for grey in greys).trim()
 
 
 def _thumbnail(grey: Grey) -> Grey:
@@ -192,10 +178,10 @@ def _frames_to_keep(thumbnails: UInt8[np.ndarray, "t h w"]) -> Bool[np.ndarray, 
     return np.asarray((spread > EMPTY) & ~fades_in & ~fades_out)
 
 
-def _plain_share(thumbnails: UInt8[np.ndarray, "t h w"], black: Float[np.ndarray, " _"]) -> Float[np.ndarray, " t"]:
-    """Returns the share of each frame that is pure black or white. `black`: a more exact share of black, or nothing."""
+def _plain_share(thumbnails: UInt8[np.ndarray, "t h w"], black: Float[np.ndarray, " t"]) -> Float[np.ndarray, " t"]:
+    """Returns the share of each frame that is pure black or white. `black`: a more exact share of black."""
     plain = np.array([max((small <= PURE_BLACK).mean(), (small >= PURE_WHITE).mean()) for small in thumbnails])
-    return np.maximum(plain, black) if len(black) else plain
+    return np.asarray(np.maximum(plain, black))
 
 
 def _find_fade_ins(contrast: Float[np.ndarray, " t"], spread: Float[np.ndarray, " t"]) -> Bool[np.ndarray, " t"]:
@@ -232,29 +218,17 @@ def _end_of_rise(contrast: Float[np.ndarray, " t"], start: int) -> int:
 
 def parameters(source: params.VideoFiles | params.Frames) -> SequenceParameters:
     """Returns the parameters for trimming. Settings that are off are left out, so that they change no keys."""
-    names = {
-        "accurate_colours",
-        "ignore_flashes",
-        "cut_bars",
-        "restore_bars",
-        "skip_fades",
-        "cut_at_gaps",
-        "single_pass",
-    }
-    of_reading: SequenceParameters = {"transitions": True} if source.reading >= 2 else {}
-    if source.reading >= 4:
-        of_reading |= {"confirm_transitions": True, "normalize_contrast": True}
-    return copy_settings(source, names, omit_defaults=True) | of_reading
+    flags = ("cut_bars", "skip_fades", "cut_at_gaps", "single_pass")
+    return copy_settings(source, {name for name in flags if getattr(source, name, False)})
 
 
-def apply_trim(footage: Footage, sequence: SourceSequence, trim: Trim | None = None) -> Footage:
+def apply_trim(footage: Footage, sequence: SourceSequence, trim: Trim | None) -> Footage:
     """Crops the frames and leaves some out, as the parameters of the sequence say."""
     cut_bars, skip_fades = sequence.parameters.get("cut_bars"), sequence.parameters.get("skip_fades")
     if trim:
         footage = replace(footage, frozen=trim.frozen)
-    if not (cut_bars or skip_fades):
+    if not (trim and (cut_bars or skip_fades)):
         return footage
-    trim = trim or find(track(footage.pictures(), "finding bars and fades", footage.num_frames))
     box = trim.picture if cut_bars else trim.whole
     kept = trim.kept if skip_fades else np.ones_like(trim.kept)
     if not kept.any():
@@ -277,7 +251,7 @@ def apply_trim(footage: Footage, sequence: SourceSequence, trim: Trim | None = N
         pictures=lambda: crop_frames(whole.pictures(), box),
         pictures_at=lambda numbers: crop_frames(whole.pictures_at(numbers), box),
         picture=box,
-        bars=trim.bars if box != trim.whole and sequence.parameters.get("restore_bars") else (),
+        bars=trim.bars if box != trim.whole else (),
     )
 
 

@@ -96,12 +96,8 @@ class ExtraMapCondition(Condition):
         low, high = _stored_range([file], inverse=self.inverse)
         return replace(self, low=low, high=high)
 
-    def as_json(self) -> dict[str, Any]:
-        """Returns the fields, without those that are off and that earlier releases do not know."""
-        return {name: value for name, value in asdict(self).items() if value or name not in ("stretch", "reverse")}
-
     def save(self, folder: Path) -> None:
-        (folder / FILE).write_text(json.dumps(self.as_json(), indent=1))
+        (folder / FILE).write_text(json.dumps(asdict(self), indent=1))
 
     @classmethod
     def load(cls, folder: Path) -> "ExtraMapCondition":
@@ -117,7 +113,7 @@ class ExtraMapCondition(Condition):
         return cls.from_clips(name, params.ExtraMap(backend="given"), [file], [file])
 
     def description(self) -> dict[str, Any]:
-        return {f"extra_maps/{self.name}": replace(self, stretch=False).as_json()}
+        return {f"extra_maps/{self.name}": asdict(replace(self, stretch=False))}
 
     @classmethod
     def all_from_description(cls, description: dict[str, Any]) -> list["ExtraMapCondition"]:

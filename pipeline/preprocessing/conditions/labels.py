@@ -39,7 +39,7 @@ class LabelCondition(Condition):
 
     @classmethod
     def from_description(cls, description: dict[str, Any]) -> Condition | None:
-        return cls(Palette(**description["palette"])) if description["palette"] else None
+        return cls(Palette(**description["palette"])) if description.get("palette") else None
 
     def blank(self, height: int, width: int) -> np.ndarray:
         return np.full((height, width), self.palette.learned[0], np.uint8)

@@ -21,7 +21,7 @@ from pipeline.preprocessing.conditions.labels import LabelCondition
 from pipeline.preprocessing.pose_map import NOTHING, DroppedBodyParts
 
 ABSENT = {"palette": None, "instances": False, "edges": 0, "pose": 0}
-"""Every generator.json has these keys, which earlier releases need."""
+"""Every generator.json has these keys."""
 
 ChannelName = tuple[str, int]
 """A class or a map, and the number of the channel among those with this name."""

@@ -70,7 +70,7 @@ class PoseCondition(Condition):
 
     @classmethod
     def from_description(cls, description: dict[str, Any]) -> Condition | None:
-        return cls((description["pose"] - pose_map.POSITION_CHANNELS) // 3) if description["pose"] else None
+        return cls((description["pose"] - pose_map.POSITION_CHANNELS) // 3) if description.get("pose") else None
 
     def blank(self, height: int, width: int) -> np.ndarray:
         return np.concatenate(

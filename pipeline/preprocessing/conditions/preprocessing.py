@@ -2,11 +2,13 @@
 
 from typing import Any, TypeVar
 
+import numpy as np
 from pydantic import PositiveFloat, model_validator
 
 from pipeline import params
-from pipeline.params.section import Count, Pixels, Section, Size
-from pipeline.preprocessing.clips.fit import SAME_ASPECT, cropped_share
+from pipeline.params.section import Count, CountOrZero, Pixels, Section, Size
+from pipeline.preprocessing.clips.fit import SAME_ASPECT, crop_box, cropped_share
+from pipeline.runtime.progress import notice
 
 B = TypeVar("B", bound=params.Backend)
 CHANGED = "changed"
@@ -31,19 +33,33 @@ class Preprocessing(Section):
     """The stages that find the maps, in their order, with their sections of params.yaml. Extra maps follow."""
     scene_threshold: PositiveFloat | None = None
     """For edits: see params.VideoFiles."""
-    ignore_flashes: bool = False
-    """For edits: see params.VideoFiles."""
     search_height: Pixels | None = None
     """Poses are found in frames of this height; null = that of the clips."""
     cut_bars: bool = False
     """See params.VideoFiles."""
     footage_size: Size | None = None
     """See params.Synthesize."""
+    crop: list[CountOrZero] | None = None
+    """See params.Clips. It applies to frames of `footage_size`."""
     decoder_scales: bool = False
     """Whether the decoder downscales the frames, as with `source.single_pass`."""
 
+    retired = frozenset({"ignore_flashes"})
+
     def has_footage_aspect(self, width: int, height: int) -> bool:
-        return self.footage_size is not None and cropped_share((width, height), self.footage_size) <= SAME_ASPECT
+        size = self.crop[-2:] if self.crop else self.footage_size
+        return size is not None and cropped_share((width, height), size) <= SAME_ASPECT
+
+    def cropped(self, frame: np.ndarray) -> np.ndarray:
+        """Applies `clips.crop` to a frame that has the size of the training footage."""
+        height, width = frame.shape[:2]
+        if not self.crop or [width, height] == self.crop[-2:]:
+            return frame
+        if [width, height] != self.footage_size:
+            notice(f"clips.crop is not applied, because the training footage is not known to be {width}x{height}")
+            return frame
+        notice("the video is cropped by clips.crop, as in the training")
+        return frame[crop_box(width, height, self.crop, "the video").slices]
 
     def section(self, stage: str) -> Any:
         if stage in params.SECTIONS:

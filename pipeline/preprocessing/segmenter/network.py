@@ -138,10 +138,7 @@ class Segmenter:
 
     def save(self, path: Path) -> None:
         metadata = {"architecture": self.architecture, "palette": self.palette.as_attributes(), "enlarge": self.enlarge}
-        if self.efficientnet != GOOGLE_EFFICIENTNET:
-            metadata["backbone"] = self.efficientnet
-        if self.max_side:
-            metadata["max_side"] = self.max_side
+        metadata |= {"backbone": self.efficientnet, "max_side": self.max_side}
         weights = self.network.get_submodule(self.saved_submodule).state_dict()
         if isinstance(self.network, PretrainedNetwork):
             weights, metadata["settings"] = self.network.packed()

@@ -108,7 +108,7 @@ def settings_for_images(files: list[str], sequences: Iterable[list[str]], choice
     files = [*map(normalize, files)]
     maps = _guess_maps(footage, files)
     if not (maps or choices.has_patterns):
-        return {"skip_controls": len(finding.drop_map_folders(files)) < len(files)}
+        return {}
     return _as_pattern_settings(
         footage, maps, allowed=list(chain.from_iterable(footage.values())), files=files, choices=choices
     )
@@ -185,7 +185,7 @@ def _as_pattern_settings(
     if choices.maps:
         raise InputError("--map: the pattern of the footage is not clear from its files: add --footage")
     notice("warning: the files have too many forms for patterns, so each run tells maps from footage by their names")
-    return {"skip_controls": True}
+    return {}
 
 
 def patterns_of_footage(

@@ -3,7 +3,9 @@
 import re
 from contextlib import suppress
 from dataclasses import dataclass, replace
+from functools import partial
 from itertools import islice
+from math import ceil
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -14,9 +16,10 @@ from PIL import Image
 from pipeline import params
 from pipeline.errors import BadFootage, InputError
 from pipeline.io.images.files import group_by_folder, subfolder
+from pipeline.io.video import frames as frames_of_video
 from pipeline.io.video.files import filter_videos
 from pipeline.params.file import Params
-from pipeline.preprocessing.clips import frame_rates, published_splits, raw_files, trimming
+from pipeline.preprocessing.clips import frame_rates, published_splits, raw_files, repeats, trimming
 from pipeline.preprocessing.clips.given_maps import finding
 from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences, open_sequence
 from pipeline.preprocessing.clips.sources.frames import group_by_sequence
@@ -49,8 +52,9 @@ FEW_COLOURS_SHARE = 0.85
 
 OTHER_LABELS = re.compile(r"\.(json|xml)$|(^|/)labels/.*\.txt$", re.IGNORECASE)
 
-READING_OF_EXPORTS = 3
-"""`source.reading` for other trainers. It is fixed, so that the same command keeps giving the same clips."""
+SAMPLED_FOR_REPEATS = 5
+DOUBLED = 1.9
+"""In frames for each image. With fewer, a rate without repeats would also drop many images."""
 
 FINDING_TITLE = "finding bars and fades"
 FEW_SEQUENCES = 3
@@ -75,15 +79,12 @@ def find(
     Also returns what is wrong with each damaged sequence. Raises InputError if all are damaged.
     """
     source = _choose_source(name, path, files, task, all_params, choices or Choices())
-    if choices and choices.keeps_all:
-        source = source.model_copy(update={"reading": READING_OF_EXPORTS})
     overlooked_depth.check(source, files, task, choices or Choices())
     if isinstance(source, params.Frames) and (source.stills or not source.scene_threshold):
         return source, {}  # stills and published datasets are used as they are
     if isinstance(source, params.Videos) and source.single_pass:  # the stage looks at the frames
         return source.model_copy(update={"cut_bars": True, "skip_fades": True}), {}
-    as_in_stage = {"accurate_colours": False} if isinstance(source, params.Videos) else {}  # which is faster, too
-    sequences = find_sequences(source.model_copy(update={"scene_threshold": None, **as_in_stage}), files)
+    sequences = find_sequences(source.model_copy(update={"scene_threshold": None}), files)
     trims, damaged = [], {}
     for sequence in track(sequences, FINDING_TITLE if len(sequences) > FEW_SEQUENCES else "", len(sequences)):
         try:
@@ -105,9 +106,13 @@ def _find_trim(sequence: SourceSequence, root: Path, progress_title: str) -> tri
     Prints notices about bars that stay, and about pictures that look like labels.
     """
     footage = open_sequence(sequence, root)
-    trim = trimming.find(track(footage.pictures(), progress_title, footage.num_frames), finds_credits=True)
+    pictures = footage.pictures
+    if sequence.kind == "videos":  # with the faster reader, as in the search of the stage
+        rate = sequence.parameters["frames_per_second"]
+        pictures = partial(frames_of_video, root / sequence.files[0], rate, accurate=False)
+    trim = trimming.find(track(pictures(), progress_title, footage.num_frames))
     trim.say_which_bars_stay(sequence.name)
-    from_first_kept = islice(footage.pictures(), int(trim.kept.argmax()), None)
+    from_first_kept = islice(pictures(), int(trim.kept.argmax()), None)
     notice_if_labels(sequence.name, next(trimming.crop_frames(from_first_kept, trim.picture)))
     return trim
 
@@ -187,7 +192,6 @@ def _image_source(path: Path, images: FoundImages, task: Task, all_params: Param
         "palette": choices.palette or None,
         "packing": choices.packing,
         "scene_threshold": None if is_used_as_published else usual_threshold,
-        **params.Frames.newest_reading(),
     }
     if rate := choices.frames_per_second or (known.frames_per_second if known else None):
         settings["frames_per_second"] = rate
@@ -259,9 +263,8 @@ def _video_source(
     name: str, path: Path, files: list[str], *, videos: list[str], all_params: Params, choices: Choices
 ) -> params.Videos:
     """Returns the source of videos. `videos`: those that may be footage."""
-    root, settings = raw_files.root(path), params.Videos.newest_reading()
-    if path.is_dir():
-        settings |= file_patterns.settings_for_videos(root, files, videos, choices)
+    root = raw_files.root(path)
+    settings = file_patterns.settings_for_videos(root, files, videos, choices) if path.is_dir() else {}
     source = _from_catalog(params.Videos, "videos", all_params, path=str(path), **settings)
     videos = footage_files(source, files)
     rows = [SequenceRow(video, split) for video, split in published_splits.splits_of_files(root, files, videos).items()]
@@ -270,9 +273,24 @@ def _video_source(
     may_sample = choices.min_videos_to_sample is not None and len(used) >= choices.min_videos_to_sample
     is_sampled = choices.for_diffusion or (may_sample and footage_sample.is_long(used))
     rate = choices.frames_per_second or frame_rates.rate_to_use(used, estimate=is_sampled)
-    if missing := frame_rates.missing_rate_notice(used, rate):
+    if not (choices.frames_per_second or is_sampled):  # it reads all timestamps
+        rate = _without_repeats(rate, used)
+    if missing := frame_rates.missing_rate_notice(used, choices.frames_per_second):
         notice(missing)
     return source.model_copy(update={"frames_per_second": rate, "single_pass": is_sampled, **split})
+
+
+def _without_repeats(rate: float | None, videos: list[Path]) -> float | None:
+    """Lowers the frame rate if most of a sample of the videos show each image at least twice."""
+    sample, rates = videos[:: ceil(len(videos) / SAMPLED_FOR_REPEATS) or 1], []
+    for path in sample:
+        with suppress(InputError):  # it is reported later
+            if (padding := repeats.find_padding(path)) and padding.interval > DOUBLED:
+                rates.append(padding.rate)
+    if 2 * len(rates) <= len(sample) or (rate and rate <= 1.01 * min(rates)):
+        return rate
+    notice(f"The videos repeat their images, so {min(rates):.5g} frames a second are used.")
+    return min(rates)
 
 
 def _relative_folder(folder: str, path: Path) -> str:

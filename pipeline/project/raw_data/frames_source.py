@@ -1,6 +1,7 @@
 """Completes the source of folders of images: which sequences are used for what, and how their labels are read."""
 
 import re
+from dataclasses import replace
 from itertools import pairwise
 from pathlib import Path
 
@@ -48,6 +49,9 @@ def add_splits_and_labels(
         SequenceRow(folder, published[folder], len(own.frames), bool(own.labels)) for folder, own in sequences.items()
     ]
     are_stills = uses_labels and _are_stills(root, sequences, choices, known)
+    if are_stills and not (choices.stills or known):  # lists divide stills in another way
+        choices = replace(choices, stills=True)
+        return add_splits_and_labels(name, source, files, choices=choices, known=known, uses_labels=uses_labels)
     _warn_of_split(rows, sequences, known, are_stills=are_stills)
     if are_stills:
         source = _with_stills(name, source, files, rows=rows, sequences=sequences, choices=choices)
@@ -113,8 +117,12 @@ def _are_stills(root: Path, sequences: Sequences, choices: Choices, known: Known
         return choices.stills
     if known and known.stills:
         return True
-    still_images.suggest_option(unrelated)
-    return False
+    folders = format_names([str((root / sequence.frames[0]).parent) for sequence in unrelated])
+    if known or choices.frames_per_second or not still_images.hold_most_labels(unrelated, sequences):
+        still_images.suggest_option(folders)
+        return False
+    notice(f"Successive images in {folders} are unrelated, so they are read as stills. For a video, give its --fps.")
+    return True
 
 
 def _with_stills(
@@ -135,7 +143,7 @@ def _with_stills(
         published = published_splits.splits_of_files(root, files, [*video_files, *images])
         rows = [*rows, *(SequenceRow(file, published[file]) for file in video_files)]
     still_images.choose_splits(rows, videos)
-    still_images.warn_of_leaks(root, sequences, rows=rows, videos=videos)
+    still_images.leave_out_leaks(root, sequences, rows=rows, videos=videos)
     split = sequence_table.choose(name, rows, root, is_chosen=bool(choices.frames))
     test_share = 0.0 if any(row.split == "test" for row in rows) else still_images.TEST_SHARE
     stills = params.Stills(videos=videos, test_share=test_share)

@@ -11,8 +11,10 @@ from pipeline.project.clip_length import CLIP_FRAMES
 from pipeline.project.scored_footage import MAX_SHARE
 from pipeline.runtime.progress import notice
 
+FEWEST_GROUPS = 4
+"""From this many on, a group is held out. With fewer, it is too large a loss for training."""
 MANY_GROUPS = 10
-"""From this many on, about a tenth of the groups is held out. With fewer, a group is too large a loss for training."""
+"""One in this many groups is held out. Single videos count as groups only if there are this many."""
 MAX_GROUPS = 100
 """At most this many are held out."""
 
@@ -23,7 +25,7 @@ class GroupChoice:
     """The value of --group-by. Empty = the first folder that tells the sequences apart, or else the file."""
     max_tested: int | None = None
     """The most sequences that the budget has test frames for. None = no limit."""
-    least_groups: int | None = MANY_GROUPS
+    least_groups: int | None = FEWEST_GROUPS
     """With fewer groups, none is held out. None = the dataset needs no test split."""
     prefers_small: bool = False
     """For other trainers, which use all footage, and whose splits do not change between releases."""
@@ -53,7 +55,10 @@ def choose(sizes: Mapping[str, int], choice: GroupChoice, is_usable: Callable[[s
     members = groups.by_group(sizes, pattern)
     if choice.pattern:
         _check_pattern(pattern, members)
-    if choice.least_groups is None or len(members) < choice.least_groups:
+    least = choice.least_groups
+    if least == FEWEST_GROUPS and not groups.are_folders(sizes, pattern):
+        least = MANY_GROUPS
+    if least is None or len(members) < least:
         return GroupSplit(pattern, members, [], [])
     most = choice.max_tested or len(sizes)
     count = min(most, max(1, len(members) // MANY_GROUPS))

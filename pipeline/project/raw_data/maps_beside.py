@@ -8,7 +8,6 @@ from typing import Any
 import numpy as np
 
 from pipeline import params
-from pipeline.engine.checks import preflight
 from pipeline.errors import InputError, format_names
 from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.clips import given_maps
@@ -107,7 +106,6 @@ def _section(name: str, word: str, meaning: str, *, is_smooth: bool, task: Task,
 
 
 def _require_usable(sequences: Sequence[SourceSequence], root: Path, map_files: dict[str, list[str]]) -> None:
-    preflight.require_in_project(["extra_maps"])
     if without := [sequence.name for sequence in sequences if sequence.name not in map_files]:
         raise InputError(
             f"there are none for {format_names(without)}: add them, or choose the footage with --footage PATTERN"
@@ -124,7 +122,7 @@ def _sample_frames(
     """Returns a few maps of a few sequences, and whether all are pictures: of 8 bits, or from a video in colours."""
     frames, is_picture = [], True
     for n in _sample_indices(len(sequences)):
-        _, maps, _ = given_maps.pair_with_frames(sequences[n], root, map_files[sequences[n].name], layer=layer)
+        maps = given_maps.pair_with_frames(sequences[n], root, map_files[sequences[n].name], layer=layer).maps
         own = [next(maps.read([t], grey=False, name=name)) for t in _sample_indices(len(maps))]
         is_picture &= own[0].dtype == np.uint8 or maps.is_colour_video
         frames += own

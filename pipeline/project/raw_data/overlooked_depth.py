@@ -22,7 +22,6 @@ from pipeline.preprocessing.clips.sources import VIDEOS, find_sequences
 from pipeline.project.choices import Choices
 from pipeline.project.raw_data.file_patterns import MOST_PATTERNS, patterns_of_footage
 from pipeline.project.raw_data.folder_layout import FLAT
-from pipeline.runtime.progress import notice
 from pipeline.tasks import Task
 
 Forms = dict[str, list[str]]
@@ -30,7 +29,7 @@ Forms = dict[str, list[str]]
 
 
 def check(source: params.Videos | params.Frames, files: list[str], task: Task, choices: Choices) -> None:
-    """Raises InputError if a model would compute the depth although such files exist. Other tasks get a warning."""
+    """Raises InputError if files that look like depth would be footage, or a model would compute it in their place."""
     guesses_among_images = isinstance(source, params.Frames) and not choices.footage
     if choices.estimate_depth or not (task.estimates_depth or guesses_among_images):
         return
@@ -53,7 +52,7 @@ def check(source: params.Videos | params.Frames, files: list[str], task: Task, c
         "  --footage PATTERN --map depth=PATTERN, for files and patterns as in docs/reference/inputs.md"
     ]
     if not task.estimates_depth:
-        return notice("\n".join([f"warning: {lines[0]}", *lines[1:], "Now they are footage."]))
+        raise InputError("\n".join([*lines, "If they are footage, name all footage with --footage."]))
     keeps_footage = choices.footage or len(footage) == len(used)
     chosen = [] if keeps_footage else patterns_of_footage(footage, used, set(name_of.values()), {})
     lines += ["To let a model compute the depth instead, add:", _as_options(chosen, "--estimate-depth")]

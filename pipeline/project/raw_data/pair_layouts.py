@@ -132,11 +132,10 @@ def _with_held_out_folders(layout: PairLayout, root: Path, files: list[str]) -> 
     if not held_out:
         return layout
     if unfit := wider.targets_without_input() or sorted({*map(place_of, added)} - {*held_out}):
-        notice(
-            f"warning: the published split with {held_out[0]} is not used, "
-            f"because these targets have no input or no split: {format_names(unfit)}; move them away"
+        raise InputError(
+            f"the published split with {held_out[0]} is incomplete, because these targets have no input or no split: "
+            f"{format_names(unfit)}; add their inputs, or move them away"
         )
-        return layout
     return wider
 
 

@@ -68,7 +68,7 @@ def choose(
     settings: dict[str, Any] = {}
     if groups and not any(row.published in HELD_OUT for row in rows):
         is_cut_down = few and len(rows) > sum(QUICK_SEQUENCES.values())  # the ends of all would be too many test frames
-        settings = _hold_out_groups(rows, path, replace(groups, least_groups=2) if is_cut_down else groups)
+        settings = hold_out_groups(rows, path, replace(groups, least_groups=2) if is_cut_down else groups)
     elif groups and groups.pattern:
         notice(f"--group-by is not used, because {path} has a published split, which stays.")
     if few:
@@ -108,7 +108,8 @@ def _write(name: str, rows: Sequence[dict[str, Any]]) -> str:
     return paths.sequences(name).as_posix()
 
 
-def _hold_out_groups(rows: Sequence[SequenceRow], path: Path, choice: GroupChoice) -> dict[str, Any]:
+def hold_out_groups(rows: Sequence[SequenceRow], path: Path, choice: GroupChoice) -> dict[str, Any]:
+    """Sets the split of the test groups' rows, and returns `group_by` and `test_groups` of the source."""
     row_of = {row.sequence: row for row in rows if row.split != "none"}
     if len(row_of) < 2 and not choice.pattern:
         return {}

@@ -56,16 +56,23 @@ def _correlation(*files: Path) -> float:
     return float((np.vdot(a, b) + 1) / (np.linalg.norm(a) * np.linalg.norm(b) + 1))  # flat images give 1
 
 
-def unrelated_folders(root: Path, sequences: Mapping[str, LabelledSequence]) -> list[str]:
+def _largest(sequences: Mapping[str, LabelledSequence]) -> list[LabelledSequence]:
+    return sorted(sequences.values(), key=lambda sequence: -len(sequence.labels))[:SAMPLED_FOLDERS]
+
+
+def unrelated_folders(root: Path, sequences: Mapping[str, LabelledSequence]) -> list[LabelledSequence]:
     """Returns those of the largest folders whose successive images are unrelated."""
-    largest = sorted(sequences.values(), key=lambda sequence: -len(sequence.labels))[:SAMPLED_FOLDERS]
-    stills = [sequence for sequence in largest if len(sequence.labels) > 1 and not is_video(root, sequence.frames)]
-    return [str((root / sequence.frames[0]).parent) for sequence in stills]
+    return [one for one in _largest(sequences) if len(one.labels) > 1 and not is_video(root, one.frames)]
 
 
-def suggest_option(folders: list[str]) -> None:
+def hold_most_labels(unrelated: list[LabelledSequence], sequences: Mapping[str, LabelledSequence]) -> bool:
+    """Compares with the other sampled folders. One fast shot does not turn a collection of videos into stills."""
+    return 2 * sum(len(one.labels) for one in unrelated) > sum(len(one.labels) for one in _largest(sequences))
+
+
+def suggest_option(folders: str) -> None:
     notice(
-        f"warning: successive images in {format_names(folders)} seem unrelated. "
+        f"warning: successive images in {folders} seem unrelated. "
         "Read as a video, they teach the model to flicker: if they are still images, add --stills"
     )
 
@@ -107,11 +114,11 @@ def choose_splits(rows: Sequence[SequenceRow], videos: list[str]) -> None:
             row.leave_out(f"published as {row.published}, but real video is tested")
 
 
-def warn_of_leaks(
+def leave_out_leaks(
     root: Path, sequences: Mapping[str, LabelledSequence], *, rows: Sequence[SequenceRow], videos: list[str]
 ) -> None:
-    """Warns of each test video that contains one of a sample of the training stills."""
-    tested = [row.sequence for row in rows if row.sequence in videos and row.split == "test"]
+    """Leaves out each test video that contains one of a sample of the training stills."""
+    tested = {row.sequence: row for row in rows if row.sequence in videos and row.split == "test"}
     folders = [row.sequence for row in rows if row.sequence not in videos and row.split not in ("test", "none")]
     stills = [root / file for folder in folders for file in sequences[folder].frames] if tested else []
     details = {}
@@ -122,10 +129,7 @@ def warn_of_leaks(
         images = [root / file for file in sequences[name].frames] if name in sequences else []
         frames = read_frames(images) if images else video.frames(root / name)
         if still := _find_still(track(frames, f"comparing {name} with the stills", None), details):
-            notice(
-                f"warning: the test video {name} contains the training still {still}, so its scores will be too good: "
-                "move the video out of the folder, and add the dataset again"
-            )
+            tested[name].leave_out(f"because it contains the training still {still.relative_to(root)}")
 
 
 def _find_still(frames: Iterable[np.ndarray], details: dict[Path, np.ndarray]) -> Path | None:

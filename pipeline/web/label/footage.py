@@ -39,8 +39,7 @@ class FootageFrames:
 class _SequenceReader:
     def __init__(self, sequence: SourceSequence, root: Path) -> None:
         self.sequence, self.root = sequence, root
-        accurate = sequence.parameters.get("accurate_colours", False)
-        self.video = Video(root / sequence.files[0], accurate=accurate) if sequence.kind == "videos" else None
+        self.video = Video(root / sequence.files[0]) if sequence.kind == "videos" else None
 
     def __len__(self) -> int:
         return len(self.sequence.files if self.video is None else self.video)

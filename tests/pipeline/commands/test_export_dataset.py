@@ -100,6 +100,6 @@ def test_nothing_is_overwritten_and_nothing_stale_is_exported(make):  # noqa: F8
         main(["export-dataset", "x", "raw"])
     change_params(paths.PARAMS, {"datasets": {"x": {"clips": {"width": 64}}}})
     runner.run("clips", "x")
-    with pytest.raises(SystemExit, match="incomplete or out of date: run `vid2vid run x --stage dataset`"):
+    with pytest.raises(SystemExit, match="is out of date, because .*: run `vid2vid run x --stage dataset`"):
         main(["export-dataset", "x", "out"])
     assert not Path("out").exists()

@@ -49,7 +49,7 @@ def test_the_card_says_what_the_model_saw_and_may_be_used_for(shared):
     for line in (
         "| trained on | 30 frames: 2 s of video",
         f"| resolution | {WIDTH}x{HEIGHT} |",
-        "| distance | 0.712. How different",
+        "| ResNet distance | 0.712. How different",
     ):
         assert line in card
     assert "PSNR" not in card and "real person" not in card

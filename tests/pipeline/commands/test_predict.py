@@ -45,9 +45,9 @@ def test_predict_writes_the_next_frames(project, monkeypatch):
 
     arguments = {"map_channels": kind.channels, "past_frames": 3, "width": 4, "downsamplings": 1}
     save_generator(
-        paths.networks(paths.stage("smoke", "methods") / "predicted_maps-1"), MapPredictor(**arguments), arguments, kind
+        paths.networks(paths.stage("smoke", "methods") / "predicted_maps-0"), MapPredictor(**arguments), arguments, kind
     )
-    save_untrained(paths.stage("smoke", "methods") / "vid2vid-1", kind)
+    save_untrained(paths.stage("smoke", "methods") / "vid2vid-0", kind)
     paths.stage("smoke", "segmentation_model").mkdir(parents=True)
     (paths.stage("smoke", "segmentation_model") / "network.safetensors").touch()
     run(monkeypatch, "--frames", "5")

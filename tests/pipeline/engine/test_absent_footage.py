@@ -9,7 +9,9 @@ from flows.run import run
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import raw_scan
+from pipeline.engine.cache import file_hashes
 from pipeline.errors import InputError
+from pipeline.params.file import load
 from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.dry_runs import UP_TO_DATE, dry, outdated  # noqa: F401
@@ -71,6 +73,7 @@ def test_an_empty_subfolder_is_refused_until_it_is_removed(base):
 )
 def test_a_change_that_needs_the_footage_is_refused_by_its_name(base, sections, cause, way):
     shutil.rmtree("footage")
+    file_hashes.write("base", load(paths.PARAMS).entry("base"))
     change("base", **sections)
     before = files(paths.DATA)
     with pytest.raises(InputError, match=f"clips@base needs the footage, because {cause}"):
@@ -80,9 +83,10 @@ def test_a_change_that_needs_the_footage_is_refused_by_its_name(base, sections, 
 
 def test_a_refused_recomputation_leaves_the_settings_as_they_are(base):
     shutil.rmtree("footage")
-    with pytest.raises(InputError, match="clips@base needs the footage, because --recompute"):
+    before = paths.PARAMS.read_text()
+    with pytest.raises(InputError, match="clips@base needs the footage, because .*--recompute"):
         run("base", recompute="clips")
-    assert paths.PARAMS.read_text() == (BASE.folder / paths.PARAMS).read_text()
+    assert paths.PARAMS.read_text() == before
 
 
 def test_corrected_labels_are_not_overlooked(base):
@@ -141,6 +145,7 @@ def test_a_newer_lock_file_asks_for_dvc_pull(base):
 
 def test_a_copy_without_footage_leaves_no_entry(base):
     shutil.rmtree("footage")
+    before = paths.PARAMS.read_text()
     with pytest.raises(SystemExit, match="--like base needs the footage"):
         main(["new", "--like", "base", "--name", "other"])
-    assert paths.PARAMS.read_text() == (BASE.folder / paths.PARAMS).read_text()
+    assert paths.PARAMS.read_text() == before

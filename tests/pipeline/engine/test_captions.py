@@ -82,8 +82,8 @@ def test_only_missing_captions_are_computed_and_nothing_else(two_videos, capsys)
     change_params(paths.PARAMS, {"datasets": {"x": {"captions": {"prefix": "ohwx,"}}}})
     (outdated,) = [step for step in dry_run([Target("dataset", "x")]) if step.is_outdated]
     assert outdated.causes == ['captions.prefix is ohwx, (was "")'] and not outdated.missing
-    main(["export-dataset", "x", "early", "--for", "diffusion"])
-    assert "the export has the old ones" in capsys.readouterr().out
+    with pytest.raises(SystemExit, match="data/x/dataset is out of date, because captions.prefix is ohwx"):
+        main(["export-dataset", "x", "early", "--for", "diffusion"])
     assert run() == {}
     main(["export-dataset", "x", "out", "--for", "diffusion"])
     assert "1 of 2 captions are by count.py v1" in (printed := capsys.readouterr().out) and "warning" not in printed

@@ -106,15 +106,28 @@ def test_a_stop_in_the_test_clip_gets_a_warning_whose_remedy_works(capsys):
     assert listed() == ["a_000000", "a_000010", "a_000020", "a_000060"]
 
 
-def test_a_filter_that_drops_most_clips_gets_a_warning_and_one_without_statistics_is_an_error(capsys):
+def test_a_filter_that_drops_most_clips_gets_a_warning(capsys):
     write("a", drive(1, 0, 0, 0, 1))
     add()
     limit(0.1)
     run()
     assert "warning: clips.filters drops 3 of 5 clips" in capsys.readouterr().err
-    change(clips={"statistics": False})
-    with pytest.raises(InputError, match=r"set clips\.statistics to true, which .* retrains the model"):
-        load(paths.PARAMS).entry("mine")
+
+
+def test_clips_without_statistics_mix_with_others_but_cannot_be_filtered(monkeypatch):
+    write("a", drive(1, 1, 1, 1, 1))
+    add()
+    with monkeypatch.context() as older:
+        older.setattr("pipeline.preprocessing.clips.clip_statistics.ClipMeter.statistics", lambda self: {})
+        run()
+    write("0", drive(1, 1, 1, seed=1))
+    assert run()[0] == 1
+    rows = manifest.read(paths.stage("mine", "clips"))
+    assert {row["sequence"] for row in rows} == {"0", "a"} and not any("motion" in row for row in rows)
+    limit(0.1)
+    assert "`vid2vid run mine --recompute clips`" in forecast()[0].problem
+    with pytest.raises(InputError, match=r"needs statistics.* `vid2vid run mine --recompute clips`"):
+        run()
 
 
 @pytest.mark.parametrize(

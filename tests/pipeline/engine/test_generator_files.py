@@ -219,8 +219,8 @@ def test_files_that_end_alike_are_not_confused(project, capsys):
         (copy := "copies" / weights_copy_name(value)).parent.mkdir(parents=True)
         copy.write_text(name)
     assert [Path(copy).read_text() for copy in _with_copied_weights(options, Path("copies")).values()] == [*options]
-    model_records._by_name([("loss.py", Path("/a/loss.py")), ("loss.py", Path("/b/loss.py"))])
-    assert "only one of /a/loss.py and /b/loss.py" in capsys.readouterr().err
+    problem = model_records._name_clash([("loss.py", Path("/a/loss.py")), ("loss.py", Path("/b/loss.py"))])
+    assert "only one of /a/loss.py and /b/loss.py" in problem
 
 
 def test_two_repositories_keep_their_own_modules(project):
@@ -318,6 +318,9 @@ def test_from_new_to_the_tables_and_an_exported_model(project, dry, monkeypatch,
         main(["export", "shared", "page", "--onnx"])
 
     Path("repo/util/config.py").write_text("GAIN = 0.5\n")
+    with pytest.raises(InputError, match=r"config\.py was edited after mine was trained.*--generator mine\.py"):
+        vid2vid.load("mine")
+    vid2vid.load("mine", generator="mine.py")
     changed = outdated(dry("mine", "tables"))
     assert changed.keys() == {"train", "methods", "tables"}
     assert "repo/util/config.py" in changed["train"][1] and changed["methods"][0].startswith("1 of 2")

@@ -1,7 +1,6 @@
 """Which settings count in a result's key."""
 
 import shutil
-from dataclasses import replace
 from typing import Any
 
 import pytest
@@ -74,22 +73,6 @@ def test_key_changes_with_the_content_of_weights(tmp_path):
     before = key("evaluate", network)
     path.write_bytes(b"22")
     assert key("evaluate", network) != before
-
-
-def test_a_project_keeps_results_of_an_older_version_until_it_is_updated(tmp_path, monkeypatch):
-    store = Store(tmp_path)
-
-    def planned(version_of_project: int) -> str:
-        all_params = changed({"versions": {"train": version_of_project}})
-        return job_maker(STAGES["train"], "smoke", all_params, store)("*", {}, {}).key
-
-    first = planned(1)
-    monkeypatch.setitem(STAGES, "train", replace(STAGES["train"], version=2))
-    second = planned(2)
-    assert planned(1) == second != first, "nothing is stored, so the installed version computes the result"
-    finish(store, first)
-    assert planned(1) == first
-    assert planned(2) == second
 
 
 def test_finished_results_keep_their_device(project, monkeypatch):

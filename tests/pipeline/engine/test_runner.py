@@ -15,7 +15,7 @@ from pipeline.io import manifest, video
 from pipeline.io.store import Store
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.dry_runs import change
-from tests.support.stored_projects import DRIVE, as_released, open_copy  # noqa: F401
+from tests.support.stored_projects import DRIVE, as_released, open_recomputed  # noqa: F401
 from tests.support.training_runs import files
 
 CLIPS, EDGES = paths.stage("drive", "clips"), paths.stage("drive", "edges")
@@ -23,7 +23,7 @@ CLIPS, EDGES = paths.stage("drive", "clips"), paths.stage("drive", "edges")
 
 @pytest.fixture(autouse=True)
 def drive(project):
-    open_copy(DRIVE)
+    open_recomputed(DRIVE)
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     raw_scan.scan("drive")
 
@@ -77,12 +77,12 @@ def test_other_settings_may_change_during_the_run():
 
 @pytest.mark.slow
 def test_a_video_that_changes_during_the_run_leaves_no_result():
-    add_video("third.mp4")
     frames = add_video("fourth.mp4")
+    add_video("third.mp4", frames + frames[-1:])
     raw_scan.scan("drive")
     stored, before = set(Store(paths.store()).keys()), files(CLIPS)
     with pytest.raises(InputError, match="clips@drive is not recorded, because third.mp4 changed while it ran"):
-        run_while("clips", lambda: add_video("third.mp4", frames))
+        run_while("clips", lambda: add_video("third.mp4", frames + frames[-2:]))
     assert len(set(Store(paths.store()).keys()) - stored) == 1 and files(CLIPS) == before
 
     raw_scan.list_raw_files("drive", dry=True)
@@ -115,8 +115,8 @@ def test_clips_that_are_left_out_are_counted_and_listed_also_if_none_remains():
     assert summary.left_out == len(left_out) > 0 and all(clip.startswith("still") for clip in left_out)
 
     before = files(CLIPS)
-    for name in ("first.mp4", "second.mp4"):
-        add_video(name, still)
+    for length, name in enumerate(("first.mp4", "second.mp4"), 1):  # copies would count once
+        add_video(name, still + still[:length])
     raw_scan.scan("drive")
     table = Path("runs/clips-drive.left_out.csv")
     with pytest.raises(InputError, match=rf"every clip is left out \(\d+: .*\); {table} lists them"):

@@ -146,10 +146,6 @@ def test_copies_count_once_and_a_further_one_changes_no_key(raw, capsys):
     write_video(raw / "d.mp4", 31)
     assert run_clips() == {"b", "d"}
 
-    change(source={"reading": 0})
-    assert run_clips() == {"a", "b", "c", "d"} and not manifest.read_left_out(CLIPS)
-    assert "are all used: a = b, c = b" in capsys.readouterr().err
-
 
 def test_a_trial_finds_folders_of_the_same_images_without_a_scan(raw):
     (raw / "a").mkdir()

@@ -18,7 +18,7 @@ def test_unused_stages():
         assert found >= {"extra_maps", "captions"}  # no example has any
         return found - {"extra_maps", "captions"}
 
-    given = {"datasets.smoke.segmentation.backend": "given", "segmentation_model.architecture": None}
+    given = {"datasets.smoke.segmentation.backend": "given", "datasets.smoke.segmentation_model.architecture": None}
     assert unused("smoke", given) == {
         "segmentation_model",
         "segmentation_scores",

@@ -61,12 +61,10 @@ def test_keypoints_count_within_a_twentieth_of_the_body():
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("backend", ["mediapipe", "detr_mediapipe"])
-def test_pck_forgives_other_colours_but_not_another_place(tmp_path, backend):
-    p = EVALUATION.model_copy(update={"pck_backend": backend})
+def test_pck_forgives_other_colours_but_not_another_place(tmp_path):
     real = np.stack([rgb[::2, ::2] for rgb in video.Video(weights.path_of("demo-person")).read(range(120, 124))])
     for fake, (low, high) in [(real // 10 * 9, (0.8, 1)), (np.roll(real, 40, axis=2), (0, 0.1))]:
-        samples = np.array(map_scores.pck(replace(compared(tmp_path, real, fake), p=p))["fake"])
+        samples = np.array(map_scores.pck(compared(tmp_path, real, fake))["fake"])
         assert low <= map_scores.correct_share(samples, samples) <= high
 
 

@@ -52,7 +52,7 @@ def test_warping_error_of_independent_noise_is_twice_its_variance(scores):
 def test_given_frames_are_not_scored(tmp_path):
     clips = SynthesizedClips(tmp_path, {"drive-1": FRAMES, "short": 2}, given_frames=2)
     scores = evaluated(clips)
-    assert scores["test"] == {"clips": 1, "frames": FRAMES - 2, "given_frames": 2}
+    assert scores["test"] == {"clips": 1, "frames": FRAMES - 2, "given_frames": 2, "footage": "other videos"}
     real, fake = (clips.frames(stage, "drive-1")[2:] / 255 for stage in ("clips", "synthesize"))
     for method, video in {"vid2vid": fake, "copy_first_frame": real[:1]}.items():
         assert scores[method]["psnr"] == pytest.approx(-10 * np.log10(((real - video) ** 2).mean()), abs=1e-3)

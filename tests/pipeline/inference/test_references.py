@@ -256,10 +256,12 @@ def test_from_new_to_an_exported_model(project, monkeypatch, capsys):
     assert np.array_equal(synthesize("of_folder", "--maps", "maps/edges", "--reference", "first", *rate), made)
     video.write_mp4(Path("edges.mp4"), np.array([255 - canny(rgb).repeat(3, axis=2) for rgb in real]), "15/1", 0)
     assert np.array_equal(synthesize("of_edge_video", "--maps", "edges.mp4", "--reference", "first/001.png"), made)
+    with pytest.raises(SystemExit, match="shared needs an image of the first frame: add --reference"):
+        synthesize("grey", "--video", "frames", *rate)
     Path("lines").mkdir()
     Image.fromarray(np.dstack([0 * real[0], canny(real[0])])).save("lines/0.png")
-    synthesize("of_lines", "--video", "lines", "--reference", "first/001.png")
-    assert "if it is a line drawing, give it with --maps" in capsys.readouterr().err
+    with pytest.raises(SystemExit, match="if it is a line drawing, give it with --maps"):
+        synthesize("of_lines", "--video", "lines", "--reference", "first/001.png")
 
     save = segments.WorkFolder.save
     with monkeypatch.context() as patch, pytest.raises(ZeroDivisionError):

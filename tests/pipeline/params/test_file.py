@@ -50,10 +50,10 @@ def test_other_backend_does_not_inherit_options():
         ),
         ({"datasets.smoke.instancs": {}}, "datasets.smoke.instancs: unknown parameter; did you mean instances?"),
         (
-            {"train.discriminators_see": "features", "datasets.smoke.train.window_frames": 1},
+            {"datasets.smoke.train.discriminators_see": "features", "datasets.smoke.train.window_frames": 1},
             "window_frames is 1, but the video discriminator",
         ),
-        ({"datasets.smoke.synthesize": REMOVED}, "datasets.smoke.synthesize is missing: add `synthesize: {}`"),
+        ({"datasets.smoke.source": REMOVED}, "datasets.smoke.source is missing"),
         (
             {"datasets.smoke.segmentation.weights_from": "smok"},
             "datasets.smoke.segmentation.weights_from: there is no dataset smok",
@@ -64,7 +64,7 @@ def test_invalid_setting_raises(change, sentence):
     all_params = changed(change)
     with pytest.raises(InputError, match=f"^params.yaml: .*{re.escape(sentence)}") as refused:
         all_params.require("smoke")
-    assert "\n" not in str(refused.value)
+    assert all(line.startswith("params.yaml: datasets.smoke") for line in str(refused.value).splitlines())
 
 
 @pytest.mark.parametrize(

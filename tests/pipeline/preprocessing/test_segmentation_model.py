@@ -73,9 +73,13 @@ def test_three_colours_are_learned(toy, changes, least):
         assert all(torch.equal(kept, given) for kept, given in weights)
 
 
-def test_the_backbone_of_another_architecture_is_refused():
-    with pytest.raises(ValueError, match="efficientnet_lite0.ra_in1k does not fit deeplabv3_mobilenet_v3_large"):
-        params.SegmentationModel.model_validate(PARAMS.model_dump() | FROM_HUB)
+@pytest.mark.slow
+def test_the_default_backbone_has_no_effect_on_deeplab(toy):
+    weights = []
+    for name, changes in {"null": {}, "default": FROM_HUB}.items():
+        p = params.SegmentationModel.model_validate(PARAMS.model_dump() | {"steps": 1} | changes)
+        weights.append(Segmenter.load(trained(toy, name, p) / "network.safetensors", "cpu").network.state_dict())
+    torch.testing.assert_close(*weights, rtol=0, atol=0)
 
 
 @pytest.mark.slow

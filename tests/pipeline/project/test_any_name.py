@@ -125,7 +125,7 @@ def test_numbered_names_are_shown_as_the_user_wrote_them(capsys):
 
 
 @pytest.mark.slow
-def test_the_depth_of_kitti_is_not_taken_for_footage(capsys):
+def test_the_depth_of_kitti_is_not_taken_for_footage():
     drives, expected = ["2011_09_26_drive_0001_sync", "2011_09_26_drive_0002_sync"], {}
     for seed, (drive, camera) in enumerate((drive, camera) for drive in drives for camera in range(4)):
         first = write_files(f"2011_09_26/%/image_0{camera}/data/#.png", drive, seed, is_depth=False)
@@ -136,8 +136,7 @@ def test_the_depth_of_kitti_is_not_taken_for_footage(capsys):
     assert paired(add("given", given)) == expected
     entry = add("estimated", estimated)
     assert entry.extra_maps["depth"].backend == "transformers" and len(paired(entry)) == 8
-    add("edges", [], "edges")
-    assert shlex.join(given) in capsys.readouterr().err
+    assert offered_options(f"--task edges {OPTIONS}") == [given]
 
 
 @pytest.mark.slow

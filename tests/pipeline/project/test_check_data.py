@@ -7,25 +7,27 @@ import pytest
 from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.project import check_data
+from tests.conftest import change_params
 from tests.support.labelled_footage import footage  # noqa: F401
 
 pytestmark = pytest.mark.slow
 
 
 def test_valid_folder_without_test_sequences(footage, capsys):  # noqa: F811
+    change_params(paths.PARAMS, {"datasets": {"mine": {"source": {"test_groups": [], "test_frames": 0}}}})
     assert check_data.run("mine") == 0
     printed = capsys.readouterr().out
     assert "12 sequences, from 240 of 240 files" in printed
     assert "warning: mine has no sequence for testing" in printed
 
 
-def test_first_ten_problems_are_listed(footage, capsys):  # noqa: F811
+def test_all_problems_are_listed(footage, capsys):  # noqa: F811
     for n in range(12):
         (footage / f"labels/seq{n:02d}/1.png").rename(footage / f"labels/seq{n:02d}/x.png")
     assert check_data.run("mine") == 1
     lines = capsys.readouterr().out.splitlines()
-    assert [line[:5] for line in lines[:10]] == [f"seq{n:02d}" for n in range(10)]
-    assert "labels/seq00/x.png" in lines[0] and lines[10] == "and 2 more"
+    assert [line[:5] for line in lines[:12]] == [f"seq{n:02d}" for n in range(12)]
+    assert "labels/seq00/x.png" in lines[0]
 
 
 def test_empty_and_unreadable_files_are_listed(footage, capsys):  # noqa: F811

@@ -11,6 +11,7 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.checks import split_leaks
+from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
@@ -73,6 +74,17 @@ def test_a_whole_group_is_held_out_and_later_videos_follow_their_group(capsys):
     tested = {name for name, test_frames in splits().items() if test_frames}
     assert tested == {f"all/{held_out}/0.mp4", f"all/{held_out}/1.mp4", f"more/{held_out}/new.mp4"}
     assert len(splits()) == 22 and all(splits()[name] == "all" for name in tested)
+
+
+@pytest.mark.parametrize("speakers", ["abc", "abcd"])
+def test_one_of_four_speakers_is_held_out_also_in_a_copy(capsys, speakers):
+    write(*(f"{speaker}/1.mp4" for speaker in speakers))
+    new(capsys)
+    assert len(entry().source.test_groups) == (len(speakers) == 4)
+    write(*(f"../other/{speaker}/1.mp4" for speaker in "wxyz"))
+    main(shlex.split("new other --like mine --name copy"))
+    source = load(paths.PARAMS).entry("copy").source
+    assert len(source.test_groups) == 1 and source.test_frames == 0
 
 
 def test_a_pattern_holds_out_one_of_few_groups_within_the_budget_and_skips_broken_files(capsys):
@@ -161,12 +173,12 @@ def test_the_usual_rate_wins_and_a_much_slower_video_is_left_out(capsys):
     assert "slow.mp4: source.frames_per_second is 25, but the video has only 10" in new(capsys)
     rates = {row["sequence"]: row["frames_per_second"] for row in cut()}
     assert rates == {"a": "25/1", "b": "25/1", "c": "25/1", "film": "24/1"}
-    change_params(paths.PARAMS, {"datasets": {"mine": {"source": {"reading": 2}}}})  # as in stored datasets
-    assert {row["sequence"] for row in cut()} == {"a", "b", "c"}
 
 
 def test_fps_states_the_rate_of_a_stream_without_one(capsys):
     write("a.hevc", codec="libx265", options={"x265-params": "log-level=none:vui-timing-info=0"})
+    with pytest.raises(SystemExit, match="state the rate with --fps"):
+        new(capsys)
     assert "no frame rate is stored in raw/a.hevc" in new(capsys, "--fps 20")
     assert [(row["num_frames"], row["frames_per_second"]) for row in cut()] == [(40, "20/1")]
 
@@ -207,3 +219,16 @@ def test_a_copy_for_other_files_keeps_the_pattern_and_chooses_its_own_test_group
     main(shlex.split("new other --like mine --name copy"))
     source = load(paths.PARAMS).entry("copy").source
     assert (source.group_by, source.test_frames) == ("{group}_*", 0) and source.test_groups[0].startswith("p")
+
+
+def test_an_unknown_test_group_stops_only_the_cutting_of_clips(capsys):
+    write(*(f"id{group}/{number}.mp4" for group in range(5) for number in range(2)))
+    new(capsys)
+    clips = cut()
+    change_params(
+        paths.PARAMS, {"datasets": {"mine": {"source": {"test_groups": [*entry().source.test_groups, "id7"]}}}}
+    )
+    assert cut() == clips
+    write("idd7/0.mp4")
+    with pytest.raises(InputError, match="there is no group id7 in raw: correct or remove"):
+        cut()

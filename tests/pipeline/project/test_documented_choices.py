@@ -15,7 +15,8 @@ pytestmark = pytest.mark.slow
 RESULTS = Path(__file__).parents[3] / "docs/results.md"
 OTHER_PAGES = {"Places": RESULTS.with_name("application-results.md")}
 SMALL, LARGE = (208, 120), (848, 480)
-NOT_TRAINING = {"source", "synthesize", "evaluate", "tables", "quality_page"}
+NOT_TRAINING = dict.fromkeys(("source", "synthesize", "evaluate", "tables", "quality_page"), True)
+NOT_TRAINING["train"] = {"ema_debias"}  # it only matters for trainings that are shorter than the recipes
 
 
 def scene(size):
@@ -49,26 +50,26 @@ def pairs(degrade):
 
 PAIRS = "--task pairs --input A --target B"
 FIGURES = {
-    ("Custom generators", "the default"): (write_video, LARGE, "--task edges --resolution low", "60bd4dc7"),
+    ("Custom generators", "the default"): (write_video, LARGE, "--task edges --resolution low", "4b5b1106"),
     ("Reference frames", "edges, 208x120"): (
         write_video,
         SMALL,
         "--task edges --resolution low --reference",
-        "4400f151",
+        "e90b67cf",
     ),
-    ("Reference frames", "edges, 480p"): (write_video, LARGE, "--task edges --resolution 480p --reference", "e8a540ea"),
-    ("Photographs", "poses"): (write_video, LARGE, "--task person --reference", "ba4593ea"),
-    ("Photographs", "faces"): (write_video, LARGE, "--task face --reference", "f82c28e3"),
-    ("High resolution", "poses"): (write_video, LARGE, "--task person --resolution 480p", "577cb4cb"),
-    ("High resolution", "denoising"): (pairs(np.copy), LARGE, PAIRS, "49d6c0ed"),
-    ("High resolution", "upscaling"): (pairs(lambda frames: frames[:, 2::4, 2::4]), LARGE, PAIRS, "bceabf81"),
-    ("High resolution", "grey to colour"): (pairs(grey), LARGE, PAIRS, "4186292c"),
-    ("High resolution", "edges to video"): (write_video, LARGE, "--task edges", "4c5a422d"),
-    ("Faces", "with irises"): (write_video, LARGE, "--task face", "151cc0db"),
-    ("Pairs", "grey"): (pairs(grey), SMALL, f"{PAIRS} --resolution low", "eb5018e5"),
-    ("Pairs", "thermal"): (pairs(lambda frames: 255 - grey(frames)), SMALL, f"{PAIRS} --resolution low", "6f64c31c"),
-    ("Fine-tuning", "CamVid"): (write_labelled, SMALL, "--task street", "bdff0494"),
-    ("Places", "highway"): (write_video, LARGE, "--task street", "02c08c86"),
+    ("Reference frames", "edges, 480p"): (write_video, LARGE, "--task edges --resolution 480p --reference", "b19f2ccf"),
+    ("Photographs", "poses"): (write_video, LARGE, "--task person --reference", "78f4b80c"),
+    ("Photographs", "faces"): (write_video, LARGE, "--task face --reference", "ee0637fa"),
+    ("High resolution", "poses"): (write_video, LARGE, "--task person --resolution 480p", "309b4b20"),
+    ("High resolution", "denoising"): (pairs(np.copy), LARGE, PAIRS, "fcf47085"),
+    ("High resolution", "upscaling"): (pairs(lambda frames: frames[:, 2::4, 2::4]), LARGE, PAIRS, "3f4dacf8"),
+    ("High resolution", "grey to colour"): (pairs(grey), LARGE, PAIRS, "11c35ca5"),
+    ("High resolution", "edges to video"): (write_video, LARGE, "--task edges", "3884b47c"),
+    ("Faces", "with irises"): (write_video, LARGE, "--task face", "822a1bae"),
+    ("Pairs", "grey"): (pairs(grey), SMALL, f"{PAIRS} --resolution low", "10dd9b0c"),
+    ("Pairs", "thermal"): (pairs(lambda frames: 255 - grey(frames)), SMALL, f"{PAIRS} --resolution low", "26db51c4"),
+    ("Fine-tuning", "CamVid"): (write_labelled, SMALL, "--task street", "de4597c7"),
+    ("Places", "highway"): (write_video, LARGE, "--task street", "cac1b997"),
 }
 
 

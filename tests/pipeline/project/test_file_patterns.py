@@ -7,7 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
-from pipeline import params, paths
+from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine.checks import file_roles
 from pipeline.errors import InputError
@@ -207,12 +207,3 @@ def test_a_run_guesses_nothing_but_names_videos_without_a_pattern():
     sequences = find_sequences(source, files)
     assert [sequence.name for sequence in sequences] == ["a_depth_src", "a_src"]
     assert [*file_roles.warnings(source, sequences, files)][-1].endswith("source.footage has them: b.mp4")
-
-
-def test_reading_stands_for_settings_that_keep_their_names():
-    videos("a")
-    new(f"--task edges {OPTIONS}")
-    settings = load(paths.PARAMS).entry("x").source.as_settings()
-    assert settings["reading"] == 3 and settings.keys().isdisjoint(params.ALWAYS_RIGHT)
-    assert params.Videos(**settings).cut_at_gaps and not params.Videos(**settings, cut_at_gaps=False).cut_at_gaps
-    assert not params.Videos(**settings | {"reading": 0}).cut_at_gaps

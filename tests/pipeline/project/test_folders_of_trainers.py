@@ -12,6 +12,8 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.errors import InputError
 from pipeline.io import manifest
+from pipeline.params.file import load
+from pipeline.preprocessing.clips.sources.frames import group_by_sequence
 from tests.conftest import change_params
 from tests.support.new_project import empty_project, new, splits  # noqa: F401
 from tests.support.small_datasets import build
@@ -29,7 +31,7 @@ def captions():
     return dict(zip(clips["sequence"], clips["caption"], strict=True))
 
 
-def test_a_table_gives_captions_and_controls_but_a_stored_entry_only_gets_notices(capsys):
+def test_a_table_gives_captions_and_controls(capsys):
     write("a.mp4", "a_depth.mp4", "b.mp4", "c.mp4")
     Path("raw/metadata.csv").write_text("video,control_video,prompt\na.mp4,c.mp4,007\nb.mp4,,old")
     Path("raw/b.txt").write_text("corrected")
@@ -41,10 +43,13 @@ def test_a_table_gives_captions_and_controls_but_a_stored_entry_only_gets_notice
     assert "the depth maps are not used: there are none for b" in printed.err
 
     change_params(paths.PARAMS, {"datasets": {"x": {"source": {"maps": None}}}})
-    build("x", {"source": {"footage": [], "maps": {}, "caption_tables": False}})
-    assert captions() == {"a": "", "a_depth": "", "b": "corrected", "c": ""}
+    for footage in ([], ["{name}.*"]):
+        build("x", {"source": {"footage": footage, "maps": {}}})
+        assert captions() == {"a": "007", "b": "corrected"}
+    build("x", {"source": {"footage": [], "skip_controls": False}})
+    assert captions() == {"a": "007", "a_depth": "", "b": "corrected", "c": ""}
     printed = capsys.readouterr().err
-    assert "taken for footage: a_depth.mp4, c.mp4" in printed and "metadata.csv are not read" in printed
+    assert "taken for footage: a_depth.mp4, c.mp4" in printed
 
 
 def test_unused_tables_are_named(capsys):
@@ -124,3 +129,9 @@ def test_a_data_set_that_changes_while_it_is_open_is_an_error(name):
     build("x", {"edges": {"options": {"low": 50.0}}} if name == "edge" else {})
     with pytest.raises(InputError, match="has changed since it was opened"):
         windows[0]
+
+
+def test_a_typed_entry_leaves_out_folders_of_maps():
+    files = ["a/depth/0.png", "a/rgb/0.png"]
+    source = load(paths.PARAMS).example("camvid").source.model_copy(update={"frames": ".", "labels": None})
+    assert [*group_by_sequence(source, files)[0].values()] == [["a/rgb/0.png"]]

@@ -19,6 +19,7 @@ from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.io.store import Store
 from pipeline.io.video import decoding, stored
+from pipeline.io.video.display import BT709
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
 from pipeline.project import storage
@@ -86,7 +87,7 @@ def test_the_size_follows_most_footage_and_only_poses_are_made():
     entry = load(paths.PARAMS).entry("x")
     assert (entry.clips.width, entry.clips.height, entry.clips.frames) == (480, 832, 81)
     assert (entry.source.frames_per_second, entry.optical_flow.backend, entry.pose.skeleton) == (16, None, "dwpose")
-    assert entry.pose.backend == entry.evaluate.pck_backend == "detr_mediapipe"
+    assert entry.pose.backend == "detr_mediapipe"
 
 
 def test_the_printed_command_makes_a_data_set_of_the_other_videos(capsys):
@@ -98,38 +99,28 @@ def test_the_printed_command_makes_a_data_set_of_the_other_videos(capsys):
     assert "--size 48x96" in manifest.read_left_out(CLIPS)[0]["reason"]
 
 
-@pytest.mark.parametrize("reading", [0, 1])
-def test_the_export_has_the_stored_file_and_warns_of_older_colours(capsys, reading):
+@pytest.mark.parametrize("is_old", [False, True])
+def test_the_export_has_the_stored_file_and_warns_of_older_colours(capsys, monkeypatch, is_old):
     write("a", pan(9))
     new(SMALL)
-    build("x", {"source": {"reading": reading}})
+    with monkeypatch.context() as older:
+        if is_old:
+            older.setattr("pipeline.io.video.stored.BT601", BT709)
+        build("x", {})
     main(["export-dataset", "x", "out", "--for", "diffusion"])
     assert Path("out/train/video/a_000000.mp4").read_bytes() == (CLIPS / "a_000000/frames.mp4").read_bytes()
-    assert ("set source.reading to 1" in capsys.readouterr().out) == (reading == 0)
-
-
-@pytest.mark.parametrize(("storage", "reading"), [("video", 1), ("lossless", 0)])
-def test_older_readers_get_the_colours_of_an_export(storage, reading):
-    write("a", np.full((9, 48, 96, 3), (40, 160, 60), np.uint8))
-    new(SMALL)
-    clips = {"storage": storage, "max_repeated": None}
-    build("x", {"source": {"reading": reading, "skip_fades": False}, "clips": clips})
-    main(["export-dataset", "x", "out", "--for", "diffusion"])
-    colour = as_older_readers("out/train/video/a_000000.mp4").mean((0, 1, 2))
-    np.testing.assert_allclose(colour, (40, 160, 60), atol=4)
+    assert ("`vid2vid run x --recompute clips`" in capsys.readouterr().out) == is_old
 
 
 @pytest.mark.parametrize("storage", ["video", "lossless"])
-def test_reading_changes_only_the_keys_of_stored_video(storage):
-    write("a", pan(9))
+def test_older_readers_get_the_colours_of_an_export(storage):
+    write("a", np.full((9, 48, 96, 3), (40, 160, 60), np.uint8))
     new(SMALL)
-    keys = set()
-    for reading in (0, 1):
-        source = dict.fromkeys(("accurate_colours", "ignore_flashes", "cut_at_gaps"), True) | {"reading": reading}
-        change_params(paths.PARAMS, {"datasets": {"x": {"source": source, "clips": {"storage": storage}}}})
-        cut()
-        keys.add(manifest.read(CLIPS)[0]["item_key"])
-    assert len(keys) == (2 if storage == "video" else 1)
+    clips = {"storage": storage, "max_repeated": None}
+    build("x", {"source": {"skip_fades": False}, "clips": clips})
+    main(["export-dataset", "x", "out", "--for", "diffusion"])
+    colour = as_older_readers("out/train/video/a_000000.mp4").mean((0, 1, 2))
+    np.testing.assert_allclose(colour, (40, 160, 60), atol=4)
 
 
 def test_the_frames_of_another_encoder_get_new_maps(monkeypatch):

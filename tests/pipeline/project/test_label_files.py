@@ -94,6 +94,7 @@ def test_lists_need_no_colours(name, text, capsys):
         ("a.csv", "id,name,color\n1,a,#008000\n2,b,#800000", "red, green and blue"),
         ("a.txt", "1: a\n1: b", "the id 1"),
         ("a.txt", "1: a\n300: b", "the id 300"),
+        ("a.txt", "0: road\n255: car", "car has the id 255, which means no label"),
         ("a.json", "[1]", "Mapillary"),
     ],
 )

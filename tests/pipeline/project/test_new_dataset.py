@@ -39,7 +39,7 @@ def test_entry_is_copied_with_its_comments(raw):
 
 def test_own_entry_comes_before_the_example_of_the_same_name(raw):
     new_dataset.run("edges", raw, like="edges")
-    paths.PARAMS.write_text(paths.PARAMS.read_text().replace("scene_threshold: 3.0", "scene_threshold: 7.0", 1))
+    change_params(paths.PARAMS, {"datasets": {"edges": {"source": {"scene_threshold": 7.0}}}})
     new_dataset.run("mine", raw, like="edges")
     assert (
         load(paths.PARAMS).entry("mine").source.scene_threshold

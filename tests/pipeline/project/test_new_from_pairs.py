@@ -15,9 +15,10 @@ from PIL import Image
 import vid2vid
 from pipeline import paths
 from pipeline.__main__ import main
+from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, tables, video
 from pipeline.project import check_data
-from tests.conftest import PARAMS_TEXT
+from tests.conftest import PARAMS_TEXT, change_params
 from tests.support.new_project import splits as used_splits
 from tests.support.pairs import colour, grey, new, run, save, save_splits
 
@@ -112,6 +113,8 @@ def test_an_export_takes_a_video_of_16_bits_and_begins_anew_at_its_cut(capsys):
     for frames in ("raw/cut", thermal(0) + thermal(1)):
         assert abs(list(vid2vid.load("model").translate(frames))[20:] - expected).max() <= 2
 
+    with pytest.raises(InputError, match="float32 of an unknown unit"):
+        list(vid2vid.load("model").translate([frame.astype(np.float32) / 100 for frame in thermal(0)]))
     assert "clipped" not in capsys.readouterr().err
     for option, warming in (("--video", 1000), ("--scale-maps --maps", 1100)):
         save("warmer", [frame + warming for frame in thermal(0)[:3]])
@@ -121,10 +124,9 @@ def test_an_export_takes_a_video_of_16_bits_and_begins_anew_at_its_cut(capsys):
         )
 
     save("large.mp4", [cv2.resize(frame, (96, 64)) for frame in grey(0, 3)])
-    for options, height in {"--video": 32, "--scale-maps --maps": 32, "--maps": 64}.items():
+    for options in ("--video", "--scale-maps --maps", "--maps"):
         main(f"synthesize --model model {options} raw/large.mp4 --out out.mp4".split())
-        assert video.properties(Path("out.mp4")) == video.VideoProperties(3, height, height * 3 // 2, "10/1")
-        assert ("was trained at 48x32" in capsys.readouterr().err) == (height == 64)
+        assert video.properties(Path("out.mp4")) == video.VideoProperties(3, 32, 48, "10/1")
 
     first, *others = map(Image.fromarray, grey(0, 3))
     first.save("a.gif", save_all=True, append_images=others, duration=100)
@@ -146,9 +148,10 @@ def test_check_finds_an_offset_in_the_chosen_exr_layer(capsys):
     save("B/s", frames[:30])
     convert_to_layered_exr("A/s/*.png")
     new("--task pairs --quick --exr-layer input_video=ViewLayer.Combined")
+    change_params(paths.PARAMS, {"datasets": {"mine": {"source": {"offsets": {"s": 0}}}}})
     capsys.readouterr()
     check_data.run("mine")
-    assert "starts 3 frames later than its target" in capsys.readouterr().out
+    assert "add {s: 3} to source.offsets" in capsys.readouterr().out
 
 
 def test_the_chosen_exr_layer_is_the_input_of_training_and_inference():
@@ -272,13 +275,17 @@ def test_clean_footage_gets_commands_that_make_inputs(name, path, run_ffmpeg_lin
 
 
 @pytest.mark.parametrize("name", ["s", "s.mp4"])
-def test_identical_inputs_and_targets_get_a_warning(name, capsys):
+def test_identical_inputs_and_targets_are_refused_unless_others_differ(name, capsys):
     save(f"A/{name}", colour(0))
     shutil.copytree("raw/A", "raw/B")
+    with pytest.raises(SystemExit, match="are identical, so there is nothing to learn"):
+        new()
+    save(f"A/other_{name}", grey(1))
+    save(f"B/other_{name}", colour(1))
     new()
-    assert "are identical (1 of 1" in capsys.readouterr().err
+    assert "are identical (1 of 2" in capsys.readouterr().err
     check_data.run("mine")
-    assert "are identical (1 of 1" in capsys.readouterr().out
+    assert "are identical (1 of 2" in capsys.readouterr().out
 
 
 def test_side_by_side_images_get_commands_that_split_them(run_ffmpeg_lines):
@@ -294,24 +301,24 @@ def test_side_by_side_images_get_commands_that_split_them(run_ffmpeg_lines):
     assert np.array_equal(cv2.imread("raw/A/test/0005.png")[..., ::-1], 255 - colour(1)[5])
 
 
-@pytest.mark.parametrize(
-    ("name", "input_start", "target_start", "words"),
-    [("it's 1.mp4", 8, 0, "8 frames later"), ("s", 0, 2, "2 frames earlier")],
-)
-def test_an_offset_in_time_gets_commands_that_remove_it(
-    name, input_start, target_start, words, run_ffmpeg_lines, capsys
-):
-    long = [np.roll(colour(0)[0], t, axis=1) for t in range(40)]
-    save(f"A/{name}", [255 - frame[..., 0] for frame in long[input_start:][:30]])
-    save(f"B/{name}", long[target_start:][:30])
-    new()
-    assert f"starts {words} than its target" in capsys.readouterr().err
-    check_data.run("mine")
-    run_ffmpeg_lines(capsys.readouterr().out)
-    use_converted()
-    new()
-    printed = capsys.readouterr()
-    assert f"{30 - input_start - target_start} frames, 0 cuts" in printed.out and "warning" not in printed.err
+@pytest.mark.parametrize("ending", [".mp4", ""])
+def test_each_pair_is_aligned_in_time(ending, capsys, monkeypatch):
+    monkeypatch.setattr("pipeline.project.pair_checks.SAMPLED", 1)
+    offsets = {"a": 8, "b": -2}
+    for seed, (name, offset) in enumerate(offsets.items()):
+        long = [np.roll(colour(seed)[0], t, axis=1) for t in range(50)]
+        save(f"A/{name}{ending}", [255 - frame[..., 0] for frame in long[max(0, offset) :][:40]])
+        save(f"B/{name}{ending}", long[max(0, -offset) :][:40])
+    assert [*new("--task pairs --quick --resolution source").source.offsets.values()] == [8, -2]
+    assert check_data.run("mine") == 0
+    assert "warning" not in "".join(capsys.readouterr())
+    run("extra_maps")
+    rows = manifest.clips(paths.stage("mine", "clips"))
+    assert {row["sequence"][-1] for row in rows} == {"a", "b"}
+    for row in rows:
+        stored = arrays.reading(paths.stage("mine", "extra_maps") / "input_video" / row["clip"] / "input_video.zip")
+        targets = arrays.reading(paths.stage("mine", "clips") / row["clip"] / "frames.zip")["rgb"][:]
+        assert abs(255.0 - stored["input_video"][:][..., 0] - targets[..., 0]).mean() < 4
 
 
 def blobs():
@@ -348,7 +355,7 @@ def test_a_zoom_on_a_highway_is_not_an_offset(shared_data, capsys):
     save("B", frames)
     new()
     printed = capsys.readouterr().err
-    assert "do not line up" in printed and "than its target" not in printed
+    assert "do not line up" in printed and "shifted in time" not in printed
 
 
 @pytest.mark.parametrize(("name", "inputs", "targets"), [("s.mp4", 22, 20), ("s.mp4", 20, 22), ("s", 20, 22)])
@@ -415,3 +422,23 @@ def test_telecine_gets_a_command_that_restores_the_film(field, options, run_ffmp
     run_ffmpeg_lines(capsys.readouterr().err)
     restored = np.array([*video.frames(Path("converted/a.mkv"))], int)[..., 1]
     assert abs(restored - film).mean(axis=(1, 2)).max() < 2
+
+
+def test_inference_crops_footage_of_the_size_of_the_training():
+    save_splits(grey)
+    new()
+    clips = {"crop": [0, 0, 32, 32], "width": 32, "height": 32}
+    change_params(paths.PARAMS, {"datasets": {"mine": {"clips": clips}}})
+    run("train")
+    main(["export", "mine", "model"])
+    model, frames = vid2vid.load("model"), grey(1, 3)
+    expected = list(model.translate([frame[:, :32] for frame in frames]))
+    np.testing.assert_array_equal(list(model.translate(frames)), expected)
+
+
+def test_an_incomplete_published_split_is_refused():
+    save("train_blur/000", grey(0))
+    save("train_sharp/000", colour(0))
+    save("val_sharp/000", colour(1))
+    with pytest.raises(SystemExit, match=r"the published split with val_sharp.* is incomplete"):
+        new("--task pairs --quick --input train_blur --target train_sharp")

@@ -339,6 +339,10 @@ def test_yolo_lines_may_end_with_a_confidence_and_a_track(track):
         Path(f"raw/labels/{t}.txt").write_text(" ".join(f"{number:g}" for number in numbers))
     assert new().source.objects_tracked
     assert_read("images", [*["background"] * 5, "class 0"], [0, 0, 0, 0, 0, track])
+    written = paths.PARAMS.read_text()
+    assert "confidence_and_track" in written
+    paths.PARAMS.write_text("".join(line for line in written.splitlines(True) if "confidence_and_track" not in line))
+    assert_read("images", [*["background"] * 5, "class 0"], [0, 0, 0, 0, 0, track])
 
 
 def test_a_yolo_outline_may_end_at_the_bottom_of_the_frame():
@@ -353,13 +357,16 @@ def write_videos(*names):
 
 
 @pytest.mark.parametrize("options", ["--task edges", "--like edges"])
-def test_folders_of_videos_give_the_split_and_copies_are_named(options, capsys):
+def test_folders_of_videos_give_the_split(options, capsys):
     write_videos("Training/a.mp4", "Validation/b.mp4")
     new(options)
     assert splits() == {"Training-a": "train", "Validation-b": "test"}
-    assert "Validation/b.mp4 is tested on, but Training/a.mp4 has the same footage" in capsys.readouterr().err
-    older = {"source": {"reading": 0, "sequences": None, "test_frames": 10}, "clips": {"frames": 20}}
+    write_video(Path("raw/Validation/b.mp4"), 31)
+    older = {"source": {"sequences": None, "test_frames": 10}, "clips": {"frames": 20}}
     change_params(paths.PARAMS, {"datasets": {"x": older}})
+    assert splits() == {"Training-a": "both", "Validation-b": "test"}
+    Path("raw/mine.csv").write_text("sequence,split\nTraining/a.mp4,test\nValidation/b.mp4,train\n")
+    change_params(paths.PARAMS, {"datasets": {"x": {"source": {"splits": "mine.csv"}}}})
     main(["check", "x"])
     assert "x trains on Validation-b of the published split val" in capsys.readouterr().out
 

@@ -104,7 +104,7 @@ def test_overlays_name_only_known_tags():
 
 def test_matching_overlays_are_merged_deeply_and_in_order():
     overlays = {
-        "all": {"train": {"steps": 1, "weights": {"flow": 1, "mask": 1}, "earlier_phases": [1, 2]}},
+        "not edges": {"train": {"steps": 1, "weights": {"flow": 1, "mask": 1}, "earlier_phases": [1, 2]}},
         "face, not quick": {"train": {"steps": 2}},
         "face, quick": {"train": {"weights": {"mask": 3}, "earlier_phases": [3]}},
     }

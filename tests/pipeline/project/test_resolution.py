@@ -205,8 +205,8 @@ def test_a_custom_generator_trains_at_the_resolution_without_a_refiner(monkeypat
     monkeypatch.setattr(resolution, "face_crop_size", lambda *_: (320, 320))
     monkeypatch.setattr("pipeline.project.add_dataset.print_next_steps", lambda *_, **__: None)
     save("a.mp4", scaled(colour(0), 480, 320))
-    if "pairs" in options:  # equal frames, for which the built-in recipe trains only a refiner
-        save("b.mp4", scaled(colour(0), 480, 320))
+    if "pairs" in options:  # nearly equal frames, for which the built-in recipe trains only a refiner
+        save("b.mp4", [rgb | 1 for rgb in scaled(colour(0), 480, 320)])
     entry = new(f"--task {options} {GENERATOR}")
     assert (entry.clips.width, entry.clips.height) == size
     assert entry.train.generator.file and not entry.train.refiner and not entry.application
@@ -218,9 +218,9 @@ def test_a_custom_generator_trains_at_the_resolution_without_a_refiner(monkeypat
 def test_large_frames_of_a_custom_generator_keep_to_the_limits_of_pixels(monkeypatch):
     budget = replace(BUDGETS["quick"], train_pixels=40 * 384 * 256, test_pixels=12 * 384 * 256)
     monkeypatch.setitem(BUDGETS, "quick", budget)
-    save("a.mp4", scaled(colour(0, 30) + colour(0, 30)[::-1], 384, 256) * 3)
+    save("a.mp4", scaled(colour(0, 30) + colour(0, 30)[::-1], 384, 256) * 5)
     clips = new(f"--task edges --resolution source {GENERATOR}").clips
-    assert clips.max_test_frames == 12 and clips.stride > clips.frames
+    assert clips.max_test_frames == clips.frames < clips.stride  # a test clip is never shorter than a training clip
 
 
 @pytest.mark.slow
@@ -243,7 +243,7 @@ def test_a_labelled_street_is_generated_and_exported_at_its_resolution():
     change_params(paths.PARAMS, {"datasets": {"mine": {"segmentation_model": labeller, "evaluate": {"pairs": 1}}}})
     run("report", **TINY, refiner=SHORT)
     report = (paths.stage("mine", "report") / "index.html").read_text()
-    assert "also sees the edges of the real frames" in report and "DINOv2 Fréchet distance" in report
+    assert "also sees the edges of the real frames" in report and "DINO Fréchet" in report
     main(["export", "mine", "shared"])
     assert not Path("shared/references.npz").exists() and "still" not in np.load("shared/example.npz")
     assert size_of_result("shared", 644, 322) == (322, 161)

@@ -72,11 +72,11 @@ def test_most_labels_are_not_held_out_as_a_video():
 
 
 @pytest.mark.parametrize("shown", ["a/photo1.png", "another scene"])
-def test_a_test_video_that_contains_a_still_gets_a_warning(shown, capsys):
+def test_a_test_video_that_contains_a_still_is_left_out(shown):
     write_stills("a", 3)
     video.write_mp4(RAW / "phone.mp4", [scene(shown, t - 5) for t in range(10)], "15/1", 18)
     new(STILLS)
-    assert ("phone.mp4 contains the training still" in capsys.readouterr().err) == shown.endswith(".png")
+    assert ("phone" not in splits()) == shown.endswith(".png") and "test" in splits().values()
 
 
 def test_lists_split_single_images():
@@ -98,11 +98,16 @@ def test_real_videos_are_the_test_set_and_published_test_stills_are_not_trained_
 
 
 @pytest.mark.parametrize("are_stills", [True, False])
-def test_new_suggests_the_option_only_for_unrelated_images(are_stills, capsys):
+def test_new_reads_only_unrelated_images_as_stills(are_stills):
     for t in range(24):
         write(RAW, {f"images/{t}.png": scene(str(t * are_stills), t), f"labels/{t}.png": LABEL})
-    assert new().source.stills is None
-    assert ("add --stills" in capsys.readouterr().err) == are_stills
+    assert bool(new().source.stills) == are_stills
+
+
+def test_a_frame_rate_says_that_unrelated_images_are_a_video():
+    for t in range(24):
+        write(RAW, {f"images/{t}.png": scene(str(t)), f"labels/{t}.png": LABEL})
+    assert new("--task street --quick --fps 1").source.stills is None
 
 
 def test_camvid_trains_on_its_stills_and_tests_on_its_video():
@@ -208,3 +213,9 @@ def test_a_trial_checks_the_instance_backend_although_the_stills_keep_their_grou
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"x": {"instances": {"min_pixels": 10}}}})
     (verdict,) = next(result for result in trial.run("x", ["instances"]).results if result.name == "instances").verdicts
     assert "agrees with the ground truth" in str(verdict)
+
+
+def test_new_halves_a_doubled_frame_rate():
+    RAW.mkdir(exist_ok=True)
+    video.write_mp4(RAW / "a.mp4", [scene("a", t // 2) for t in range(60)], "30/1", 10)
+    assert new("--task edges --quick").source.frames_per_second == 15

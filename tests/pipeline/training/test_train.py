@@ -127,7 +127,9 @@ def test_the_result_is_the_moving_average_of_the_weights(folder):
     expected = first
     for step in later:
         expected = {name: 0.75 * expected[name] + 0.25 * step[name] for name in expected}
-    torch.testing.assert_close(weights(folder.train("average", steps=3, ema_decay=0.75)), expected)
+    torch.testing.assert_close(weights(folder.train("older", steps=3, ema_decay=0.75, ema_debias=False)), expected)
+    debiased = {name: (9 * first[name] + 12 * later[0][name] + 16 * later[1][name]) / 37 for name in first}
+    torch.testing.assert_close(weights(folder.train("average", steps=3, ema_decay=0.75)), debiased)
 
 
 def test_a_training_can_start_from_the_weights_of_another(folder, tmp_path):
@@ -150,6 +152,7 @@ def test_the_loss_decreases(folder, monkeypatch):
     monkeypatch.setattr("tests.support.tiny_trainings.short_perceptual_network", nullcontext)
     with QuickBfloat16():
         rarely = {"log_every": 10, "save_every": 100, "preview_every": 100}
+        rarely["mobilenet_weights"] = None  # the bound is for the perceptual loss with torchvision's weights
         out = folder.train("long", steps=100, **rarely, learning_rate=0.01, sequence_frames=2, precision="bfloat16")
     losses = pd.read_csv(paths.losses(out))["reconstruction"]
     assert losses.iloc[-1] < 0.92 * losses.iloc[0]

@@ -9,7 +9,7 @@ import pytest
 from PIL import Image
 
 import vid2vid
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.engine import raw_scan
 from pipeline.io import folders, manifest, video
@@ -173,13 +173,29 @@ def test_bad_input_adds_no_data_set(project, arguments, problem):
     assert "shot:" not in paths.PARAMS.read_text() and not paths.keyframes("shot").exists()
 
 
-def test_only_a_new_edit_sorts_its_subfolders_by_number(project):
+def test_an_edit_sorts_its_subfolders_by_number(project):
     for number, rgb in zip((1, 2, 10), FIRST, strict=False):
         Path(f"shot/part{number}").mkdir(parents=True)
         Image.fromarray(rgb).save(f"shot/part{number}/0.png")
     new("shot")
     source = load(paths.PARAMS).entry("shot").source
-    stored = type(source)(**source.model_dump(exclude={"natural_order"}))
-    for settings, numbers in [(source, (1, 2, 10)), (stored, (1, 10, 2))]:
-        (sequence,) = find_sequences(settings, folders.list_files(Path("shot")))
-        assert sequence.files == tuple(f"part{number}/0.png" for number in numbers)
+    (sequence,) = find_sequences(source, folders.list_files(Path("shot")))
+    assert sequence.files == tuple(f"part{number}/0.png" for number in (1, 2, 10))
+
+
+def test_defaults_depend_on_their_effect_and_stored_flags_are_false_if_absent():
+    def parameters(**settings):
+        common = {"kind": "edit", "path": "a.mp4", "truth": "b.mp4", "truth_keys": 2, "frames_per_second": 25.0}
+        return find_sequences(params.Edit(**common, scene_threshold=None, **settings), ["a.mp4"])[0].parameters
+
+    assert parameters(keys="keys")["carry"] == "auto"
+    assert "carry" not in parameters(keys="keys", carry="look") | parameters(keys=None)
+    for settings, stored in [
+        ({"do": "remove"}, {"do": "remove", "shadow": True}),
+        ({"do": "remove", "shadow": False}, {"do": "remove"}),
+        ({"do": "cut_out"}, {"do": "cut_out", "steady": True}),
+        ({"do": "colour", "steady": False}, {"do": "colour"}),
+        ({"do": "blur"}, {"do": "blur"}),
+    ]:
+        assert parameters(keys="keys", things={"a": settings})["things"] == [("a", stored)]
+        assert params.Thing.from_key_fields(stored).as_settings() == settings

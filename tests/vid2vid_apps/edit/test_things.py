@@ -13,11 +13,10 @@ import pytest
 from PIL import Image
 
 import vid2vid
-from flows.run import run as flows_run
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.errors import InputError
-from pipeline.io import manifest, video
+from pipeline.io import video
 from pipeline.vision import visualize
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import run
@@ -249,20 +248,6 @@ def test_masks_of_nearly_all_get_a_notice_and_those_of_all_are_refused(project, 
         main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--remove", "all_0.png"])
     main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--quick", "--blur", "most_0.png"])
     assert "a mask of most covers 94% of the frame" in capsys.readouterr().err
-
-
-@pytest.mark.slow
-def test_a_blur_of_an_older_release_gets_a_warning_until_the_update(project, monkeypatch, capsys):
-    new("--blur")
-    monkeypatch.setattr("flows.run.Scheduler", lambda *_: Mock(has_succeeded=True))
-    manifest.write(paths.stage("shot", "report"), [{"clip": manifest.WHOLE, "key": "0" * 64}])
-    (paths.stage("shot", "report") / "index.html").touch()
-    change_params(paths.PARAMS, {"versions": {"report": 3}})
-    flows_run("shot")
-    assert "can show what is blurred" in capsys.readouterr().out
-    main(["update"])
-    flows_run("shot")
-    assert "can show what is blurred" not in capsys.readouterr().out
 
 
 @pytest.mark.slow

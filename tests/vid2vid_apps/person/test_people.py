@@ -136,5 +136,5 @@ def test_somebody_without_feet_who_comes_late_and_leaves_early(project, monkeypa
     assert arrays.reading(paths.stage("ben", "pose") / clip / "pose.zip").attributes["missing"] == [8]
     assert sum(arrays.reading(paths.stage("ben", "clips") / clip / "person.zip").attributes["is_whole"]) >= 4
 
-    change_params(paths.PARAMS, {"datasets": {"ben": {"source": {"frame_range": None, "same_person": False}}}})
+    change_params(paths.PARAMS, {"datasets": {"ben": {"source": {"frame_range": None}}}})
     assert check_data.run("ben", backends=True) == 0 and next(calls) < 70

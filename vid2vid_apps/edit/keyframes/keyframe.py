@@ -43,7 +43,7 @@ RESAMPLED_TINT = 1.5
 OUTLIERS = 0.02
 """This share of the pixels may exceed those limits."""
 READER_ERROR = 3.0
-"""In levels. The inaccurate reader makes a plain surface darker by at most this much: see `source.accurate_colours`."""
+"""In levels. The inaccurate reader of release 0.2 made a plain surface darker by at most this much."""
 
 TO_709 = np.array([[1.0864, -0.0723, -0.0141], [0.0965, 0.8451, 0.0584], [-0.0141, -0.0277, 1.0418]], np.float32)
 """Turns the colours of a video that was read as BT.601 into those of BT.709. Programs often take one for the other."""

@@ -53,8 +53,7 @@ def _difference(keyframe: Float32[np.ndarray, "h w 3"], frame: Picture) -> float
     """Compares the thumbnail of the frame of a keyframe with another one.
     Returns infinity if they show different frames.
 
-    The frame of the keyframe may have been read too dark, and with other colours at edges: see
-    `source.accurate_colours`.
+    Models of release 0.2 have read the frame of the keyframe too dark, and with other colours at edges.
     """
     difference = frame - keyframe
     offset = difference.mean(axis=(0, 1)).clip(0, READER_ERROR)

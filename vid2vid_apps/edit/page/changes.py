@@ -148,7 +148,7 @@ class Changes:
     def set_thing(self, thing: str, settings: params.Thing) -> None:
         self._require_thing(thing)
         with self._files.changing() as step:
-            step.things[thing] = settings.key_fields()
+            step.things[thing] = settings.as_settings()
 
     def rename_thing(self, thing: str, name: str) -> None:
         self._require_thing(thing)

@@ -20,7 +20,7 @@ from pipeline.io.images.pixels import resized
 from pipeline.io.recording import FrameFolder
 from pipeline.io.store import Store
 from pipeline.io.video.writing import describe_picture_losses
-from pipeline.params.file import load, parse
+from pipeline.params.file import load
 from pipeline.project import demos, edit_params
 from pipeline.project.create import create_if_missing
 from pipeline.runtime.progress import notice_all
@@ -82,9 +82,7 @@ def application(dataset: str, folder: Path) -> Starlette:
     source, machine = all_params.entry(dataset).source, all_params.machine
     if not isinstance(source, params.Edit) or not source.keys:
         raise InputError(f"{dataset} is not an edit with keyframes: to edit its footage, run `vid2vid edit VIDEO`")
-    recording = new_edit.open_footage(
-        Path(source.path).expanduser(), accurate=source.accurate_colours, natural_order=source.natural_order
-    )
+    recording = new_edit.open_footage(Path(source.path).expanduser())
     notice_all(describe_picture_losses(recording, is_prores=False))
     footage, train = CachedFootage(recording, machine.device), all_params.entry(dataset).train
     about = {
@@ -101,13 +99,10 @@ def application(dataset: str, folder: Path) -> Starlette:
 
 
 def _set_source(dataset: str, settings: dict[str, Any]) -> None:
-    def change(text: str) -> str:
+    with edit_params.editing() as content:
         for name, value in settings.items():
-            text = edit_params.put_nested(text, ["datasets", dataset, "source"], name, value)
-        parse(text, paths.PARAMS).entry(dataset)
-        return text
-
-    edit_params.edit(change)
+            edit_params.put(content, ["datasets", dataset, "source", name], value)
+        edit_params.parsed(content).entry(dataset)
 
 
 def _load_trained_look(dataset: str, keyframes: Keyframes) -> Network | None:

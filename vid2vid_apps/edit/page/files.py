@@ -155,14 +155,15 @@ class Files:
         if outside := [file for file in step.files if not any(map(file.parent.resolve().is_relative_to, own_folders))]:
             raise InputError(f"{outside[0]} is not in the folders of {self.dataset}, so the page does not change it")
         files = {file: file.read_bytes() if file.is_file() else None for file in step.files}
-        things = source_setting(self.source(), "things")
+        things = {name: thing.as_settings() for name, thing in self.source().things.items()}
         before = FileChanges(
             files,
             {name: source_setting(self.source(), name) for name in step.settings},
             {name: things.get(name) for name in step.things},
         )
         before.renamed = {new: old for old, new in step.renamed.items()}
-        things = {step.renamed.get(name, name): values for name, values in (things | step.things).items() if values}
+        changed = {**things, **step.things}
+        things = {step.renamed.get(name, name): values for name, values in changed.items() if values}
         for file, content in files.items():
             if content is not None and hashlib.sha256(content).digest() not in self._own:
                 keep_copy(file, self.keyframes_folder)

@@ -70,7 +70,7 @@ class CachedFootage:
 
     def shots(self, source: params.Edit, job: PageJob) -> list[Shot]:
         self.require_unchanged(range(len(self.recording)))
-        survey = stored_survey(self.recording, source.scene_threshold, source.ignore_flashes, job.with_progress)
+        survey = stored_survey(self.recording, source.scene_threshold, job.with_progress)
         self.require_unchanged(range(len(self.recording)))
         return [
             replace(self.as_single_shot(), frames=shot, store=Store(paths.store()), content=survey.content(shot))

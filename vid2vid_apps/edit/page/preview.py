@@ -146,8 +146,9 @@ class EditPreview:
     def _rebuild_layers(self) -> None:
         """Asks for the jobs that the files need, cancels the others, and builds the layers of each shot."""
         self._jobs_seen, source = self.jobs.finished, self.saved.source
-        settings = source.scene_threshold, source.ignore_flashes
-        cuts = self.jobs.want(("cuts", settings), "Finding cuts", Priority.READING, partial(self.footage.shots, source))
+        cuts = self.jobs.want(
+            ("cuts", source.scene_threshold), "Finding cuts", Priority.READING, partial(self.footage.shots, source)
+        )
         keyframes, files = dict[int, PageJob](), dict[int, Path]()
         for file, version in self.saved.keyframes.items():
             job = self.jobs.want(

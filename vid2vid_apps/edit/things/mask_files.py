@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping, Sequence
 from pathlib import Path
-from typing import Any
 
 from pipeline import params
 from pipeline.errors import InputError
@@ -18,25 +17,24 @@ SUSPICIOUS_SHARE = 0.75
 
 
 def read_things(
-    folder: Path, files: Sequence[str], settings: Mapping[str, Any], recording: Recording
+    folder: Path, files: Sequence[str], settings: Mapping[str, params.Thing], recording: Recording
 ) -> tuple[list[MarkedThing], list[str]]:
     """Returns the things of `source.things`, and notices.
 
     `files` are the images in the folder, which has a subfolder for each thing.
     """
     things, notices, numbers = [], [], recording.numbers
-    for name, values in settings.items():
+    for name, thing in settings.items():
         if not (own_files := [folder / file for file in files if file.startswith(f"{name}/")]):
             raise InputError(
                 f"source.things names {name}, but {folder / name} has no mask: save one there, as in frame_0010.png"
             )
-        checked = params.Thing.model_validate(values)
-        if not (frames := frames_between(checked.frames, numbers)):
+        if not (frames := frames_between(thing.frames, numbers)):
             raise InputError(
                 f"source.things.{name}.frames has none of the frames, which are {numbers[0]} to {numbers[-1]}"
             )
         masks = read_masks(files_by_frame(own_files, recording), recording.size)
-        things.append(MarkedThing(name, checked, masks, frames))
+        things.append(MarkedThing(name, thing, masks, frames))
         notices += oversize_notices(masks, name)
     for name in sorted({file.partition("/")[0] for file in files} - settings.keys()):
         advice = (

@@ -160,7 +160,7 @@ def from_json(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask]) -> 
     return [
         MarkedThing(
             entry["name"],
-            params.Thing.model_validate(entry["settings"]),
+            params.Thing.from_key_fields(entry["settings"]),
             {t: next(masks) for t in entry["masks"]},
             range(*entry["frames"]),
         )

@@ -57,11 +57,6 @@ class FrameObservation:
 class PersonCutter:
     """Finds the person, the camera shake and the background, and shows the person's box before a screen."""
 
-    largest_reference = 1920
-    """The most pixels that a reference is high."""
-    corrects_all_outlines = True
-    """Whether the still background is taken out of each outline, or only out of the first."""
-
     def __init__(
         self,
         name: str,
@@ -155,11 +150,8 @@ class PersonCutter:
         height = 8 * round(min(float(np.median(self.boxes[:, 2])), highest) / 8)
         return round(height * boxes.ASPECT), height
 
-    def stabilize(self, t: int, image: np.ndarray, behind: np.ndarray) -> np.ndarray:
-        """Returns a stabilized frame. Its border is repeated, so that cut-off legs go on.
-
-        Older datasets show `behind` there.
-        """
+    def stabilize(self, t: int, image: np.ndarray) -> np.ndarray:
+        """Returns a stabilized frame. Its border is repeated, so that cut-off legs go on."""
         return cv2.warpPerspective(
             image, self.seen[t].homography, self.size, flags=cv2.INTER_CUBIC, borderMode=cv2.BORDER_REPLICATE
         )

@@ -76,12 +76,12 @@ def correct_by_motion(mask: Area, view: BoxView) -> Area:
 
 
 def follow_outline(
-    marked: Picture, mask: Area, views: Iterable[tuple[int, BoxView]], device: str, *, without_still: bool
+    marked: Picture, mask: Area, views: Iterable[tuple[int, BoxView]], device: str
 ) -> Iterator[CoarseMask]:
     """Yields the outline in each frame. Its `coverage` is a flag: 1 if the outline fits the pose, and else 0.
 
     After a gap in the frame numbers, or an outline that does not fit, SAM starts again from the marked picture.
-    With `without_still`, pieces of the still background are taken out of each outline.
+    Pieces of the still background are taken out of each outline.
     """
     memory = first = MemoryBank(marked, mask, device)
     worn = marked[mask]
@@ -93,9 +93,7 @@ def follow_outline(
         prediction, shape = memory.predict(view.rgb), view.rgb.shape
         mask = _to_mask(prediction.logits, shape)
         logits = without_specks(_with_area(prediction.logits, _missed_pieces(mask, view)))
-        if without_still:
-            background = background_in_mask(_to_mask(logits, shape), view, worn)
-            logits = _without_area(logits, background)
+        logits = _without_area(logits, background_in_mask(_to_mask(logits, shape), view, worn))
         fits = view.person.fits(_to_mask(logits, shape))
         memory = memory.with_frame(replace(prediction, logits=logits)) if fits else first
         yield CoarseMask.from_logits(_whole_picture(shape), logits, coverage=float(fits))

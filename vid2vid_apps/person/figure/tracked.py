@@ -36,6 +36,8 @@ from vid2vid_apps.shared.cut_outs import as_rgba
 from vid2vid_apps.shared.tracking.coarse_mask import CoarseMask
 from vid2vid_apps.shared.tracking.matte import matte
 
+LARGEST_REFERENCE = 1920
+"""The most pixels that a reference is high."""
 TRIALS = 6
 """The footage is divided into this many periods.
 In each, SAM is asked for a first mask in the frame with the most usual colours. The surest mask counts."""
@@ -52,7 +54,7 @@ class TrackedPersonCutter:
         yield from self._cutter.in_all_frames(self._before_screen, sorted(self._outlines), self._backdrop.screen)
 
     def _before_screen(self, t: int, rgb: Picture) -> InBox:
-        picture = self._in_box(self._stabilized(t, rgb), t)
+        picture = self._in_box(self._cutter.stabilize(t, rgb), t)
         cover = matte(picture, self._outlines[t]) / np.float32(255)
         keypoints = boxes.keypoints_in_box(
             self._cutter.seen[t].keypoints, self._cutter.boxes[t], *self._cutter.box_size
@@ -69,9 +71,9 @@ class TrackedPersonCutter:
             return self._backdrop.write(
                 clip, frames, (stabilized(rgb, self._cutter.seen[t].homography, background) for t, rgb in filmed)
             )
-        real = ((t, self._stabilized(t, rgb, background)) for t, rgb in filmed)
+        real = ((t, self._cutter.stabilize(t, rgb)) for t, rgb in filmed)
         self._backdrop.write(clip, frames)
-        size = self._cutter.usual_size(self._cutter.largest_reference)
+        size = self._cutter.usual_size(LARGEST_REFERENCE)
         in_boxes = [self._skeleton_in_box(t, size) for t in frames]
         attributes = {
             "heights": [body.height for body in in_boxes],
@@ -126,7 +128,7 @@ class TrackedPersonCutter:
         if self._cutter.marked:
             t, given = self._cutter.marked
             ((_, rgb),) = self._read({t}, "")
-            mask = self._in_box(self._stabilized(t, given, 0 * given), t) > 127
+            mask = self._in_box(self._cutter.stabilize(t, given), t) > 127
             if not self._skeleton_in_box(t).fits(mask):
                 raise InputError(
                     f"source.mask does not show the person of {self._cutter.name}: check the frame's number in its name"
@@ -156,9 +158,7 @@ class TrackedPersonCutter:
         first = self._first_mask()
         frames = [t for t in self._cutter.used if self._cutter.seen[t].keypoints.any()]
         pictures = ((t, self._view(rgb, t)) for t, rgb in self._read(set(frames), "tracking the outline"))
-        outlines = import_module(OUTLINE).follow_outline(
-            *first, pictures, self._device, without_still=self._cutter.corrects_all_outlines
-        )
+        outlines = import_module(OUTLINE).follow_outline(*first, pictures, self._device)
         by_frame = dict(zip(frames, outlines, strict=True))
         wrong = [t for t, outline in by_frame.items() if not outline.coverage and t < self._cutter.train_frames]
         if self._samples.keys() <= {*wrong}:
@@ -188,10 +188,7 @@ class TrackedPersonCutter:
         return screen.Backdrop(background, screen.choose_screen(colours), self._cutter.boxes, self._cutter.footage.bars)
 
     def _read(self, chosen: set[int], title: str) -> Iterator[tuple[int, Picture]]:
-        return ((t, self._stabilized(t, rgb)) for t, rgb in self._cutter.read(sorted(chosen), title))
-
-    def _stabilized(self, t: int, image: np.ndarray, behind: np.ndarray | None = None) -> np.ndarray:
-        return self._cutter.stabilize(t, image, image if behind is None else behind)
+        return ((t, self._cutter.stabilize(t, rgb)) for t, rgb in self._cutter.read(sorted(chosen), title))
 
     def _in_box(self, image: np.ndarray, t: int) -> np.ndarray:
         return boxes.crop_to_box(image, self._cutter.boxes[t], *self._cutter.box_size)

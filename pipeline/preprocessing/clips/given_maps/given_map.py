@@ -1,9 +1,7 @@
 """Crops and scales a map that a user has brought, as the stage `clips` has done with the frames of a clip."""
 
-import pickle
 from collections.abc import Iterator
 from dataclasses import dataclass
-from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
@@ -11,11 +9,12 @@ import cv2
 import numpy as np
 
 from pipeline import params, sample_world
-from pipeline.io import arrays, folders
+from pipeline.errors import InputError
+from pipeline.io import arrays
 from pipeline.preprocessing.clips.fit import SAME_ASPECT, crop_box, cropped_share, fit_map, fit_smoothly
 from pipeline.preprocessing.clips.given_maps.paired_maps import PairedMaps, pair_with_frames
 from pipeline.preprocessing.clips.given_maps.reading import Values, clip_stuck_pixels
-from pipeline.preprocessing.clips.sources import Footage, SourceSequence, open_sequence
+from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.vision.boxes import Box
 
 
@@ -50,7 +49,7 @@ class GivenMap:
         first = clip.attributes["first_frame"]
         frames = range(first, first + len(clip["rgb"]))
         size, maps = self._read(frames)
-        crop = clip.attributes.get("crop") or self._find_crop(frames)
+        crop = self._crop_of(clip)
         picture = Box(*crop["picture"]) if crop["picture"] else Box(0, 0, *size)
         fixed = crop_box(picture.width, picture.height, self.p.crop, self.sequence.name)
         smoothly = cv2.INTER_CUBIC if bicubic else cv2.INTER_LINEAR
@@ -77,18 +76,15 @@ class GivenMap:
         is_depth = self.name in params.DEPTH_MAPS
         return pairs.size, pairs.read(frames, grey=is_depth, name=self.name, as_shown=self.as_shown)
 
-    def _find_crop(self, frames: range) -> dict[str, Any]:
-        """Finds the crop of a clip again, from its footage.
-
-        Clips of release 0.5 and older do not say how they were cropped.
-        """
-        if not self.sequence.parameters.get("cut_bars") and self.sequence.kind != "faceforensics":
-            return {"picture": None, "boxes": None}
-        version = folders.file_version(self.root / self.sequence.files[0])
-        footage = _open_cached(pickle.dumps(self.sequence), self.root, version)
-        start = footage.numbers.index(frames.start) if footage.numbers else frames.start
-        boxes = footage.crop(range(start, start + len(frames))) if footage.crop else None
-        return {"picture": footage.picture, "boxes": boxes}
+    def _crop_of(self, clip: arrays.ArrayFile) -> dict[str, Any]:
+        """Returns how the frames were cropped. Clips of release 0.5 and older do not say it."""
+        cuts_bars = self.sequence.parameters.get("cut_bars") and not self.sequence.is_still
+        if "crop" not in clip.attributes and (cuts_bars or self.sequence.kind == "faceforensics"):
+            raise InputError(
+                f"the clips of {self.sequence.name} are too old to say how {self.name} must be cropped: "
+                "run the dataset with `--recompute clips`"
+            )
+        return dict(clip.attributes.get("crop", {"picture": None, "boxes": None}))
 
     def holds_distances(self) -> bool:
         """Returns whether this is a depth map with real distances.
@@ -98,9 +94,3 @@ class GivenMap:
         if self.name != "depth":
             return False
         return not self.files or not self.paired().maps.is_colour_video
-
-
-@lru_cache(maxsize=1)
-def _open_cached(sequence: bytes, root: Path, version: object) -> Footage:
-    """Opens a pickled SourceSequence. Unlike the sequence itself, its bytes can be a key of the cache."""
-    return open_sequence(pickle.loads(sequence), root)

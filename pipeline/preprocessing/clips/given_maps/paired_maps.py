@@ -39,6 +39,8 @@ class PairedMaps(NamedTuple):
     maps: MapFiles
     numbers: Sequence[int | None]
     """The number of the map for each frame, or None if it has none."""
+    offset: int = 0
+    """See `source.offsets`. It is part of `numbers`."""
 
     @property
     def num_paired(self) -> int:
@@ -47,7 +49,8 @@ class PairedMaps(NamedTuple):
 
     def require_input(self, frame: int) -> None:
         """Raises InputError if an input video ends before this frame of its target."""
-        if len(self.maps.files) == 1 and self.numbers[frame] is None:
+        may_end_early = len(self.maps.files) == 1 or self.offset < 0
+        if may_end_early and self.numbers[frame] is None:
             raise InputError(
                 f"{self.maps.files[0]}: the input ends before its target: "
                 f"add its sequence to source.last_frames, with the value {self.num_paired - 1}"
@@ -75,10 +78,18 @@ def pair_with_frames(
     footage = root / sequence.files[0]
     versions = folders.file_version(footage), folders.file_version(root / files[0])
     rate = sequence.parameters["frames_per_second"]
-    last = sequence.parameters.get("frame_range", [0, len(sequence.files)])[1]
-    return _pair_cached(
+    offset = sequence.parameters.get("offset", 0) if name == INPUT else 0
+    last = sequence.parameters.get("frame_range", [0, len(sequence.files)])[1] - min(0, offset)
+    pairs = _pair_cached(
         root, sequence.files[: last + 1], tuple(files), rate, versions, is_input=name == INPUT, layer=layer
     )
+    if not offset:
+        return pairs
+    count = len(pairs.numbers)
+    numbers = [pairs.numbers[t - offset] if 0 <= t - offset < count else None for t in range(count)]
+    if all(n is None for n in numbers):
+        raise InputError(f"source.offsets has {offset} for {sequence.name}, which has only {count} frames: correct it")
+    return pairs._replace(numbers=numbers, offset=offset)
 
 
 @lru_cache(maxsize=1)

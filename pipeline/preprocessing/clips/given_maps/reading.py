@@ -56,7 +56,7 @@ class MapFiles:
         if filter_images([self.files[0].name]):
             with suppress(BadFootage), open_image(self.files[0]) as first:  # Pillow cannot open float colours
                 if len(first.getbands()) > 1 or first.mode == "P":
-                    return images.ImageSequence(self.files, accurate=True)
+                    return images.ImageSequence(self.files)
         return None
 
     @property

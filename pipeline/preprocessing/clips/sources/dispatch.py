@@ -17,21 +17,26 @@ from pipeline.preprocessing.clips.sources.source_footage import Footage
 from pipeline.preprocessing.clips.sources.source_sequence import SourceSequence
 from pipeline.runtime.progress import notice
 
+NO_END = 1_000_000_000
+
 
 def find_sequences(source: params.Source, files: list[str]) -> list[SourceSequence]:
     """Finds the sequences of a source. `files` are sorted paths relative to the source's path."""
     sequences: list[SourceSequence] = _source_module(source.kind).find_sequences(source, files)
     if isinstance(source, params.VideoFiles | params.Frames):  # other sources have folders with a fixed meaning
         sequences = _make_names_unique(_drop_linked_copies(sequences, folders.root(paths.raw(source.path))))
-        return [_ending_at(sequence, source.last_frames.get(sequence.name)) for sequence in sequences]
+        return [_with_frame_range(sequence, source) for sequence in sequences]
     return sequences
 
 
-def _ending_at(sequence: SourceSequence, last_frame: int | None) -> SourceSequence:
-    if last_frame is None:
+def _with_frame_range(sequence: SourceSequence, source: params.VideoFiles | params.Frames) -> SourceSequence:
+    """Applies `source.last_frames` and `source.offsets`."""
+    last_frame, offset = source.last_frames.get(sequence.name, NO_END), source.offsets.get(sequence.name, 0)
+    if last_frame == NO_END and not offset:
         return sequence
     first, last = sequence.parameters.get("frame_range", [0, last_frame])
-    return replace(sequence, parameters=sequence.parameters | {"frame_range": [first, min(last, last_frame)]})
+    parameters = sequence.parameters | {"frame_range": [max(first, offset), min(last, last_frame)]}
+    return replace(sequence, parameters=parameters | {"offset": offset} if offset else parameters)
 
 
 def open_sequence(

@@ -37,7 +37,7 @@ PERSON = re.compile(r"[\w-]{11}(?=_\d+(?:_|$))|\d\d(?=__)", re.ASCII)
 
 def find_sequences(source: params.FaceForensics, files: list[str]) -> list[SourceSequence]:
     default: dict[str, TestFrames] = {
-        file: "all" if is_for_testing(file, source.test_share, source.group_by) else source.test_frames
+        file: "all" if is_for_testing(file, source.test_share, source.group_by) else splits.at_end(source)
         for file in _original_videos(source, videos.footage_files(source, files))
     }
     face = copy_settings(source, {"face_every", "face_lost", "face_enlarge", "face_follow"})
@@ -70,9 +70,8 @@ def open_sequence(
 
 
 def _detect_faces(footage: Footage, every: int) -> face_tracking.Faces:
-    """Searches every n-th frame. If the footage allows it, the others are not converted to RGB."""
-    if not footage.read_part:
-        return face_tracking.detect_faces(footage.pictures(), every)
+    """Searches every n-th frame. The others are not converted to RGB."""
+    assert footage.read_part
     numbers = (footage.numbers or range(footage.num_frames))[::every]
     title = "finding faces" if footage.num_frames > scene_cuts.LONG else ""
     pictures = (frame.rgb for frame in track(footage.read_part(numbers, None, 0), title, len(numbers)))

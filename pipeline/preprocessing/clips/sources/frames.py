@@ -15,7 +15,7 @@ from pipeline.io.annotations.label_files import LabelImages
 from pipeline.io.annotations.packed_labels import PackedLabels
 from pipeline.io.file_order import find_interleaved_pair, frames_after_gaps, sort_by_number
 from pipeline.io.images.files import GIF, IMAGES, group_by_folder, subfolder
-from pipeline.preprocessing.clips import published_splits, scene_cuts, shots, splits, trimming
+from pipeline.preprocessing.clips import published_splits, shots, splits, trimming
 from pipeline.preprocessing.clips.given_maps import finding
 from pipeline.preprocessing.clips.sources import (
     Footage,
@@ -53,7 +53,7 @@ def find_sequences(source: params.Frames, files: list[str]) -> list[SourceSequen
     own_files = {folder: [*images.get(folder, []), *labels.get(folder, [])] for folder in sorted({*images, *labels})}
     videos = {file: [file] for file in stills.video_files(source, {*own_files}, files)}
     default: dict[str, TestFrames] = {
-        name: "all" if name in source.test_sequences else source.test_frames for name in own_files | videos
+        name: "all" if name in source.test_sequences else splits.at_end(source) for name in own_files | videos
     }
     by_name, unpaired = {}, []
     test_frames = splits.test_frames(source, default, files, own_files | videos)
@@ -105,6 +105,8 @@ def group_by_sequence(source: params.Frames, files: list[str]) -> tuple[Groups, 
         images, labels = _group_by_patterns(source, files)
     else:
         images, labels = _group_by_folder(source, finding.drop_map_folders(files) if source.skip_controls else files)
+        if not images:  # source.frames names a folder of maps
+            images, labels = _group_by_folder(source, files)
     return _divide_by_lists(source, files, images, labels) if source.divide_by_lists else (images, labels)
 
 
@@ -175,13 +177,13 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
         footage = _open_with_label_images(sequence, root)
     if sequence.is_still:
         return replace(footage, frames=stills.as_bad_footage(footage.frames))
-    if frame_range := sequence.parameters.get("frame_range"):  # from `source.last_frames`, so it starts at 0
+    if frame_range := sequence.parameters.get("frame_range"):
         footage = first_frames(footage, frame_range[1] + 1)
     if shots.is_asked_for(sequence):
         search = shots.ShotSearch.of(sequence, lambda _: footage.pictures(), footage.num_frames)
         trim, found = search.run([range(footage.num_frames)])
-        return shots.apply_transitions(trimming.apply_trim(footage, sequence, trim), sequence, found)
-    return scene_cuts.with_cuts(trimming.apply_trim(footage, sequence), sequence)
+        footage = shots.apply_transitions(trimming.apply_trim(footage, sequence, trim), sequence, found)
+    return trimming.keep_frame_range(footage, frame_range) if frame_range and frame_range[0] else footage
 
 
 def _open_with_label_images(sequence: SourceSequence, root: Path) -> Footage:
@@ -267,9 +269,7 @@ def _make_sequence(
     order, pages = order[:: source.take_every], pages[:: source.take_every]
     label = {t: label_of[image] for t, image in enumerate(order) if image in label_of}
     after_gaps = [t for t in after_gaps if t < len(order)]
-    guessed = {} if source.packing else {"label": label}
-    readable = stills.from_first_readable(source, order) if source.has_stills_in(folder) else order
-    parameters = parameters | image_files.parameters(source.path, readable, guessed, parameters["palette"], after_gaps)
+    parameters = parameters | image_files.parameters(order, after_gaps)
     truth = {"label": label, "instance": label} if params.has_objects(source) else {"label": label}
     if pages:
         parameters["pages"] = pages

@@ -3,7 +3,6 @@
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 import cv2
 import numpy as np
@@ -16,9 +15,6 @@ from pipeline.io.annotations import keypoint_files, label_files
 from pipeline.io.file_order import recording_starts
 from pipeline.io.images import page_numbers, read_frames
 from pipeline.io.palettes import VOID, Palette
-from pipeline.older_releases import conversions
-from pipeline.older_releases.conversions import image_conversion
-from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import Footage, SequenceParameters, SourceFrame, SourceSequence, first_frames
 
 Readers = Mapping[str, Callable[[Path], np.ndarray]]
@@ -29,34 +25,10 @@ class MixedSizes(BadFootage):
     """The images of a sequence differ in size."""
 
 
-def parameters(
-    folder: str,
-    files: list[str],
-    truth: dict[str, dict[int, str]],
-    palette: dict[str, Any] | None,
-    gaps: Sequence[int] = (),
-) -> SequenceParameters:
-    """Returns the parameters that only some sequences have.
-    `folder`: path of the source; `files`: in order; `truth`: as in SourceSequence.
-
-    shots        the first frame of each recording, except the first recording, and the frames in `gaps`
-    conversion   how files are converted that an earlier release stored wrongly, e.g. images upside down
-    """
-    root = folders.root(paths.raw(folder))
-    conversion = image_conversion(root / files[0]) if files else {}
-    if palette and (labels := [root / file for file in truth.get("label", {}).values()]):
-        read = partial(conversions.label_conversion, labels, Palette(**palette))
-        conversion |= raw_files.read_cached(read, label_files.sample_files(labels), palette)
-    if files and "keypoints" in truth:
-        conversion |= conversions.keypoint_conversion(
-            [root / file for file in truth["keypoints"].values()], root / files[0]
-        )
-    optional: SequenceParameters = {}
-    if shots := sorted({*recording_starts(files), *gaps}):
-        optional["shots"] = shots
-    if conversion:
-        optional["conversion"] = conversion
-    return optional
+def parameters(files: list[str], gaps: Sequence[int] = ()) -> SequenceParameters:
+    """Returns `shots`, if there are any: the first frame of each later recording, and the frames in `gaps`."""
+    shots = sorted({*recording_starts(files), *gaps})
+    return {"shots": shots} if shots else {}
 
 
 def expand_pages(folder: str, files: list[str]) -> tuple[list[str], list[int]]:

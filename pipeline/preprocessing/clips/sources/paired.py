@@ -21,6 +21,7 @@ from pipeline.io import palettes, tables
 from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, find_background_id
 from pipeline.io.file_order import frames_after_gaps, sort_by_number
 from pipeline.io.images.files import IMAGES, group_by_folder
+from pipeline.preprocessing.clips import splits
 from pipeline.preprocessing.clips.sources import (
     Footage,
     SourceSequence,
@@ -97,8 +98,9 @@ def _find_in_folder(source: params.Paired, files: list[str], split: str, frames_
     truth = {folder: group_by_folder(files, f"{split}_{folder}", ENDINGS.get(folder, IMAGES)) for folder in folders}
     # Only label maps are required.
     truth = {folder: by_name for folder, by_name in truth.items() if by_name or folder == "A"}
+    has_tests = any(file.startswith(tuple(f"test_{folder}/" for folder in FRAMES)) for file in files)
     common: SequenceParameters = {
-        "test_frames": "all" if split == "test" else source.test_frames,
+        "test_frames": "all" if split == "test" else splits.at_end(source, has_tests=has_tests),
         "frames_per_second": format_rate(source.frames_per_second),
         "palette": palette,
     }
@@ -122,7 +124,7 @@ def _find_in_folder(source: params.Paired, files: list[str], split: str, frames_
         numbered = {TRUTH[folder]: dict(enumerate(group)) for folder, group in groups.items()}
         name = sequence_name(split if sequence == "." else f"{split}-{sequence}")
         after_gaps = frames_after_gaps(images) if source.use_numbers else []
-        parameters = common | image_files.parameters(source.path, images, numbered, palette, after_gaps)
+        parameters = common | image_files.parameters(images, after_gaps)
         result.append(SourceSequence(name, source.kind, tuple(images), parameters, numbered, problem))
     pairing.say_unpaired(unpaired)
     return result

@@ -4,8 +4,9 @@ from typing import Any, Literal, TypedDict, cast
 
 from pipeline import params
 
-TestFrames = int | Literal["all"]
-"""The number of frames at the end of a sequence that are for testing. The frames before are for training."""
+TestFrames = int | Literal["all", "end"]
+"""The number of frames at the end of a sequence that are for testing. The frames before are for training.
+"end" = planning.py chooses the number, when it knows the shots."""
 
 
 class ShapeParameters(TypedDict, total=False):
@@ -35,48 +36,32 @@ class SequenceParameters(TypedDict, total=False):
     frames_per_second: Any
     """Its type depends on the source. Videos: the rate to convert them to, a float, or None to use all frames.
     Images and the rendered street: their rate, a str such as "30000/1001". Edits: that of a folder, a float."""
-    portable_video: bool
-    """Flag: frames that are stored as video suit older readers, too. engine/sequence_jobs.py adds it."""
-    conversion: dict[str, Any]
-    """How files are converted that an earlier release read wrongly. Nothing reads it: it only changes the key."""
 
-    # Cuts, bars and fades: videos, faceforensics and frames. Edits have the first two.
+    # Cuts, bars and fades: videos, faceforensics and frames. Edits have the first.
     scene_threshold: float | None
     """A higher one finds fewer cuts; None = none are looked for."""
-    ignore_flashes: bool
-    """Flag: a flash is no cut."""
     cut_bars: bool
     """Flag: cut off black bars."""
     skip_fades: bool
     """Flag: leave out empty frames, fades and title cards."""
-    transitions: bool
-    """Flag: shots.py finds cuts, bars and fades, and also dissolves, wipes and credits."""
-    confirm_transitions: bool
-    """Flag: a passing object, a change of exposure or sudden motion is no transition."""
-    normalize_contrast: bool
-    """Flag: the statistic `motion` does not depend on the contrast of the footage."""
 
-    # Video files: videos and faceforensics. Edits have the first.
-    accurate_colours: bool
-    """Flag: round accurately when frames are converted to RGB."""
-    restore_bars: bool
-    """Flag: results get the bars back that were cut off."""
+    # Video files: videos and faceforensics.
     stated_rate: float
     """`source.frames_per_second`, for a stream that stores no rate."""
     cut_at_gaps: bool
     """Flag: a gap in the timestamps ends a shot."""
     single_pass: bool
-    """Flag: find cuts, bars and fades in one pass."""
+    """Flag: the decoder may shrink the frames."""
 
-    # Only videos. The last four are for the application in vid2vid_apps/person/.
+    # Only videos. The last three are for the application in vid2vid_apps/person/.
     frame_range: list[int]
     """The first and the last frame to use. `source.last_frames` also sets it for folders of images."""
+    offset: int
+    """From `source.offsets`, also for folders of images: frame t of the input shows frame t + offset of the target."""
     cut_out: bool
     """Flag: clips show only the person."""
     real_pixels: bool
     """Flag: SAM 2 follows the outline of the person."""
-    same_person: bool
-    """Flag: recognize one person by their clothes."""
     mask: str
     """The path of a mask of the person."""
 

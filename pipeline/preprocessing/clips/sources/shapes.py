@@ -49,7 +49,7 @@ def find_locations(source: params.Frames, files: list[str]) -> dict[str, ShapeLo
     texts = group_by_folder(files, str(source.labels), (".txt",))
     pairs = (pairing.partners(group, texts.get(folder, []), use_numbers=False) for folder, group in frames.items())
     return {
-        frame: ShapeLocation(text, "", source.confidence_and_track)
+        frame: ShapeLocation(text, "", bool(source.confidence_and_track))
         for text_of in pairs
         for frame, text in text_of.items()
     }
@@ -127,10 +127,12 @@ def with_locations(
         "cover": source.labels_cover,
         "tracked": source.objects_tracked,
     }
-    if source.confidence_and_track:
+    root, chosen = paths.raw(source.path), source.confidence_and_track
+    has_tracks = not chosen and source.shapes == "yolo" and _have_tracks(root, [*own.values()])
+    if chosen or (has_tracks and chosen is None):
         shape_parameters["confidence_and_track"] = True
-    elif source.shapes == "yolo":
-        _warn_of_tracks(paths.raw(source.path), [*own.values()])
+    elif has_tracks:
+        notice(f"warning: {root}: track ids seem to be read as corners: see source.confidence_and_track")
     problem = sequence.problem
     if not own and source.labels_cover == "all":
         problem = (
@@ -143,10 +145,10 @@ def with_locations(
     )
 
 
-def _warn_of_tracks(root: Path, locations: list[ShapeLocation]) -> None:
+def _have_tracks(root: Path, locations: list[ShapeLocation]) -> bool:
     with suppress(InputError):  # the stage reports a file that is missing or damaged
-        if shape_files.have_confidence_and_track(root / location.file for location in locations):
-            notice(f"warning: {root}: track ids seem to be read as corners: see source.confidence_and_track")
+        return shape_files.have_confidence_and_track(root / location.file for location in locations)
+    return False
 
 
 def draw_labels(footage: Footage, sequence: SourceSequence, root: Path) -> Footage:

@@ -67,19 +67,18 @@ class Footage:
     """Reads the frames of a video or of image files once more, without their ground truth."""
     pictures_at: Callable[[Sequence[int]], Iterator[UInt8[np.ndarray, "h w 3"]]] = lambda numbers: iter(())
     """Reads only the frames with these ascending numbers. Only videos have it."""
-    covering: Callable[[int, int], Iterator[SourceFrame]] | None = None
-    """A faster form of `frames`, which may be shrunk as long as they cover this width and height."""
     numbers: Sequence[int] = ()
     """If frames of the file are left out, the number that each of the others has in it."""
     picture: Box | None = None
     """The part of the raw frames between their bars, if bars were looked for."""
     bars: Bars = ()
-    """The bars that were cut off, if results are to get them back."""
+    """The bars that were cut off. Portraits and cut-out people get them back."""
     transitions: Sequence[range] = ()
     """The frames of the file that are left out because they show two shots."""
     read_part: Callable[[Sequence[int], tuple[int, int] | None, int], Iterator[SourceFrame]] | None = None
-    """Reads only the frames with these ascending numbers in the file, as `covering` does if it gets a size. The last
-    argument says how many of the first frames may have `planes` of that size. It can be sent to other processes."""
+    """Reads only the frames with these ascending numbers in the file. If it gets a width and height, it may shrink
+    them as long as they cover that size. The last argument says how many of the first frames may have `planes` of that
+    size. It can be sent to other processes."""
     can_jump: bool = False
     """Whether `read_part` jumps to its frames, so that workers can share the video."""
     frozen: frozenset[int] = frozenset()

@@ -2,14 +2,12 @@
 
 import hashlib
 from collections.abc import Iterator
-from contextlib import suppress
 from dataclasses import replace
 from math import ceil
 from pathlib import PurePosixPath
 
-from pipeline import params, paths
+from pipeline import params
 from pipeline.errors import BadFootage, InputError
-from pipeline.io.images import read_size
 from pipeline.preprocessing.clips import trimming
 from pipeline.preprocessing.clips.sources import SequenceParameters, SourceFrame, SourceSequence, sequence_name
 from pipeline.preprocessing.clips.sources.pairing import stem
@@ -33,15 +31,6 @@ def split_folder(folder: SourceSequence) -> Iterator[SourceSequence]:
         if "shapes" in shared:
             parameters["shapes"] = shared["shapes"] | {"images": [shared["shapes"]["images"][number]]}
         yield SourceSequence(sequence_name(f"{folder.name}/{stem(image)}"), folder.kind, (image,), parameters, truth)
-
-
-def from_first_readable(source: params.Frames, images: list[str]) -> list[str]:
-    """Drops damaged images from the start, because the first image tells how all are decoded."""
-    for number, image in enumerate(images):
-        with suppress(BadFootage):
-            read_size(paths.raw(source.path) / image)
-            return images[number:]
-    return []
 
 
 def as_bad_footage(frames: Iterator[SourceFrame]) -> Iterator[SourceFrame]:
@@ -80,7 +69,6 @@ def video_sequence(source: params.Frames, file: str, test_frames: TestFrames) ->
         "test_frames": test_frames,
         "frames_per_second": source.frames_per_second,
         "scene_threshold": source.scene_threshold,
-        "accurate_colours": True,
     }
     name = sequence_name(PurePosixPath(file).with_suffix("").as_posix())
     return SourceSequence(name, "videos", (file,), parameters | trimming.parameters(source))

@@ -1,12 +1,10 @@
 """A folder of videos; each file is a sequence. No labels."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from fractions import Fraction
 from functools import partial
-from itertools import compress, islice
 from pathlib import Path, PurePosixPath
-from tempfile import TemporaryFile
 from typing import Any
 
 import numpy as np
@@ -19,21 +17,18 @@ from pipeline.io.images.pixels import Picture
 from pipeline.io.video.display import DisplayProperties
 from pipeline.io.video.files import filter_videos
 from pipeline.io.video.yuv420 import Yuv420
-from pipeline.older_releases import conversions
+from pipeline.params.own_files import ALL_FILES
 from pipeline.preprocessing.clips import (
     control_videos,
     frame_rates,
     parts,
     planning,
-    raw_files,
     sampled_search,
-    scene_cuts,
     shots,
     splits,
     trimming,
 )
 from pipeline.preprocessing.clips.fit import covering_size, fit
-from pipeline.preprocessing.clips.previews import Previews
 from pipeline.preprocessing.clips.sources import (
     Footage,
     SourceFrame,
@@ -45,7 +40,7 @@ from pipeline.preprocessing.clips.sources import (
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters, TestFrames, copy_settings
 from pipeline.preprocessing.clips.trimming import Trim
 from pipeline.runtime.allocator import trimming_heap
-from pipeline.runtime.progress import notice, notice_all, track
+from pipeline.runtime.progress import notice, notice_all
 from pipeline.vision.boxes import Box
 
 SAMPLED_FRAMES = 12
@@ -64,12 +59,12 @@ def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequen
             )
 
     test = {file for file in videos if any(PurePosixPath(file).is_relative_to(name) for name in source.test_videos)}
-    default: dict[str, TestFrames] = {file: "all" if file in test else source.test_frames for file in videos}
+    default: dict[str, TestFrames] = {file: "all" if file in test else splits.at_end(source) for file in videos}
     if source.cut_out and len(videos) > 1:
         raise InputError(
             f"source.cut_out is for one video, but {source.path} has {len(videos)}: name that file, or set it to false"
         )
-    own = copy_settings(source, {"frame_range", "cut_out", "real_pixels", "same_person", "mask"}, omit_defaults=True)
+    own = copy_settings(source, {"frame_range", "cut_out", "real_pixels", "mask"}, omit_defaults=True)
     hashed = {"mask": dict(enumerate(file for file in files if file.startswith("/mask/")))} if source.mask else {}
     return [
         SourceSequence(
@@ -90,26 +85,21 @@ def open_sequence(
 ) -> Footage:
     path, frames_per_second = root / sequence.files[0], sequence.parameters["frames_per_second"]
     properties = video.properties(path, frames_per_second)
-    accurate = sequence.parameters.get("accurate_colours", False)
-    pictures = partial(video.frames, path, frames_per_second, accurate=accurate)
+    pictures = partial(video.frames, path, frames_per_second)
     stated = sequence.parameters.get("stated_rate")
     whole = Footage(
         (SourceFrame(rgb) for rgb in pictures()),
         properties.num_frames,
         format_rate(stated) if stated else properties.frames_per_second,
         pictures=pictures,
-        pictures_at=partial(video.frames_at, path, frames_per_second, accurate=accurate),
+        pictures_at=partial(video.frames_at, path, frames_per_second),
     )
     whole = first_frames(whole, sequence.max_frames)
-    if sequence.parameters.get("transitions"):
-        return _open_with_transitions(whole, sequence, properties, path, in_parts, p)
-    if sequence.parameters.get("single_pass"):
-        return _open_in_single_pass(whole, sequence, properties, pictures)
-    return scene_cuts.with_cuts(_keep_usable_frames(whole, sequence, properties), sequence)
+    return _open_with_transitions(whole, sequence, properties, path, in_parts, p)
 
 
 def _keep_usable_frames(
-    whole: Footage, sequence: SourceSequence, properties: video.VideoProperties, trim: Trim | None = None
+    whole: Footage, sequence: SourceSequence, properties: video.VideoProperties, trim: Trim | None
 ) -> Footage:
     """Leaves out bars, fades, gaps, and frames outside of `frame_range`, as far as the parameters ask for it."""
     footage = trimming.apply_trim(whole, sequence, trim)
@@ -170,7 +160,7 @@ def _open_with_transitions(
     jumps = (is_long or uses_little) and video.Video(path).allows_exact_jumps()
     if jumps:
         next(whole.pictures())  # prints the notices about the frame rate
-    reader = VideoReader(path, values["frames_per_second"], values.get("accurate_colours", False), jumps)
+    reader = VideoReader(path, values["frames_per_second"], accurate=True, jumps=jumps)
     search = shots.ShotSearch.of(sequence, replace(reader, accurate=False).pictures, whole.num_frames)
     search = replace(search, clip_size=_shrunk_size(sequence, properties, p))
     keep_usable = partial(_keep_usable_frames, whole, sequence, properties)
@@ -226,85 +216,41 @@ def _keeps_size(path: Path, properties: video.VideoProperties) -> bool:
 def _sample_bars(path: Path) -> Trim | None:
     """Measures the bars in a sample of the frames. Empty frames hide them, so it returns None if all are empty."""
     frames = [rgb for rgb in video.Video(path, accurate=False).sample(SAMPLED_FRAMES) if np.ptp(rgb) > trimming.EMPTY]
-    return trimming.find(frames, finds_credits=True) if frames else None
-
-
-def _open_in_single_pass(
-    whole: Footage,
-    sequence: SourceSequence,
-    properties: video.VideoProperties,
-    decode: Callable[..., Iterator[Picture]],
-) -> Footage:
-    """Finds bars, fades and cuts while the video is decoded only once.
-
-    `decode` takes the keyword arguments of `video.frames`.
-    """
-    title = "finding bars and fades" if whole.num_frames > scene_cuts.LONG else ""
-    with TemporaryFile() as file:
-        previews = Previews(file, properties.width, properties.height)
-        trim = trimming.find(
-            track(islice(decode(accurate=False), sequence.max_frames), title, whole.num_frames), previews.add
-        )
-        trim.say_which_bars_stay(sequence.name)
-        footage = _keep_usable_frames(whole, sequence, properties, trim)
-        numbers = footage.numbers or range(footage.num_frames)
-        box = trim.picture if sequence.parameters.get("cut_bars") else trim.whole
-        footage = scene_cuts.with_cuts(footage, sequence, previews.read(numbers, box))
-
-    def covering(width: int, height: int) -> Iterator[SourceFrame]:
-        size = covering_size(box, width, height)
-        if box != trim.whole or size[0] >= box.width:  # scaling would blur the bars into the picture
-            return footage.frames
-        return map(SourceFrame, compress(decode(size=size), np.isin(range(whole.num_frames), numbers)))
-
-    return replace(footage, covering=covering)
+    return trimming.find(frames) if frames else None
 
 
 def footage_files(source: params.VideoFiles, files: list[str]) -> list[str]:
-    """Returns the videos of a source. Without `source.footage`, notices name those that look like maps."""
+    """Returns the videos of a source. Notices name those that look like maps."""
     root = folders.root(paths.raw(source.path))
     own = patterns.match_footage(files, source.footage, source.maps) if source.footage else files
     videos = filter_videos(root, [file for file in own if not file.startswith("/")])
     listed = video_tables.read(root, files)
-    if source.caption_tables:
-        notice_all(f"warning: {problem}" for problem in listed.problems)
-    elif listed.captions:
-        notice(f"{root}: the captions in {format_names(sorted(listed.tables))} are not read: see source.caption_tables")
-    if source.footage:
+    notice_all(f"warning: {problem}" for problem in listed.problems)
+    if source.footage and not (source.footage == ALL_FILES and source.skip_controls):
         return [file for file in videos if file not in listed.controls]
     controls, doubtful = control_videos.find_controls(videos, listed.controls, listed.captions)
     if controls and not source.skip_controls:
-        notice(f"warning: {root}: control videos are taken for footage: {format_names(controls)}; see source.maps")
+        notice(f"warning: {root}: without source.skip_controls, maps are taken for footage: {format_names(controls)}")
     if not source.skip_controls:
         return videos
     if controls:
         notice(
             f"{root}: taken for maps, not for footage, as source.skip_controls says: {format_names(controls, most=3)}"
         )
-    if doubtful and len(videos) > 1:
+    if doubtful and len(videos) > 1 and not source.footage:
         notice(f"{root}: these videos are named like maps, but are used as footage: {format_names(doubtful)}")
     left_out = set(controls)
     return [file for file in videos if file not in left_out]
 
 
 def parameters(source: params.VideoFiles, file: str, test_frames: TestFrames) -> SequenceParameters:
-    """Returns the parameters of a SourceSequence.
-
-    Only the key of the results needs `conversion`, which says what the first release read wrongly.
-    That release had no `single_pass`.
-    """
-    path = folders.root(paths.raw(source.path)) / file
-    conversion = (
-        None if source.single_pass else raw_files.read_cached(partial(conversions.video_conversion, path), [path])
-    )
+    """Returns the parameters of a SourceSequence."""
     values: SequenceParameters = {
         "test_frames": test_frames,
         "frames_per_second": source.frames_per_second,
         "scene_threshold": source.scene_threshold,
     }
     values |= trimming.parameters(source)
-    if source.reading >= 3 and source.frames_per_second:
-        values |= frame_rates.parameters(path, source.frames_per_second)
-    if conversion:
-        values["conversion"] = conversion
+    if source.frames_per_second:
+        values |= frame_rates.parameters(folders.root(paths.raw(source.path)) / file, source.frames_per_second)
     return values

@@ -125,7 +125,7 @@ class ExportClip:
             stored.require_whole()
             shutil.copyfile(stored.path, path)
             return
-        with encoding_frames(path, self.rate, CRF, portable=True) as append:
+        with encoding_frames(path, self.rate, CRF) as append:
             for rgb in frames:
                 notice_odd_size(path, rgb.shape)
                 append(rgb)
@@ -201,14 +201,11 @@ class Export:
 
     def colour_warnings(self) -> Iterator[str]:
         """Yields a line if stored videos are copied whose colours older readers get wrong."""
-        stored = next(filter(None, map(ExportClip.video_to_copy, self.clips)), None)  # all were written in the same way
-        if stored is None or stored.is_portable():
+        if all(stored.is_portable() for stored in filter(None, map(ExportClip.video_to_copy, self.clips))):
             return
-        kind = arrays.reading(self.clips[0].folder / "frames.zip").attributes["source_kind"]
-        remedy = "source.reading to 1" if kind in params.KINDS_WITH_READING else "clips.storage to lossless"
         yield (
             "warning: the videos keep their stored frames, whose colours musubi-tuner and other older readers "
-            f"get wrong: set {remedy} and run {self.dataset} again, which repeats its clips, maps and training runs."
+            f"get wrong: `vid2vid run {self.dataset} --recompute clips` repeats its clips, maps and training runs."
         )
 
     def caption_notes(self) -> Iterator[str]:

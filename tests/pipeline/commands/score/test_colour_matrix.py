@@ -45,10 +45,9 @@ def test_an_untagged_video_is_read_as_it_was_saved(tmp_path, height, matrix):
         assert cv2.PSNR(real, fake) > 50 and not notes
 
 
-def test_a_wrong_tag_is_named_and_kept(tmp_path):
-    _, fake, notes = fitted(pair_of(tmp_path, HD, Colorspace.ITU601, tag=BT709))
-    assert notes == ["The videos are read as BT.709, but their colours fit better as BT.601."]
-    np.testing.assert_array_equal(fake, next(video.frames(tmp_path / "fake.mp4")))
+def test_a_wrong_tag_is_corrected(tmp_path):
+    real, fake, notes = fitted(pair_of(tmp_path, HD, Colorspace.ITU601, tag=BT709))
+    assert cv2.PSNR(real, fake) > 50 and not notes
 
 
 def test_the_pale_colours_of_a_model_are_not_improved(tmp_path):

@@ -173,8 +173,8 @@ def test_only_computes_the_named_scores_of_any_layout(project, capsys, ending):
     assert scores["pairing"][0]["videos"] == 2 and [file.name for file in Path("out").iterdir()] == ["metrics.json"]
 
 
-def psnr_and_frames(capsys):
-    main(["score", "real", "fake", "--only", "psnr"])
+def psnr_and_frames(capsys, *options):
+    main(["score", "real", "fake", "--only", "psnr", *options])
     scores = json.loads(capsys.readouterr().out)
     return scores["fake"]["psnr"], scores["test"]["frames"]
 
@@ -194,7 +194,7 @@ def test_images_find_their_namesakes_beside_previews(project, capsys, names):
         Image.fromarray(rgb).save(f"real/{name}.png")
         if name in names:
             Image.fromarray(rgb).save(f"fake/{name}_out.png")
-    assert psnr_and_frames(capsys) == (None, len(names))
+    assert psnr_and_frames(capsys, "--common-frames") == (None, len(names))
 
 
 def test_sets_without_partners_get_fvd_and_no_other_score(project, capsys, monkeypatch):
@@ -231,7 +231,7 @@ def test_both_spellings_of_an_accent_are_partners():
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("copies", "ending"), [(1, ""), (3, ".mp4"), (0, ".mp4")])
-def test_copied_first_frames_are_named_and_can_be_left_out(project, capsys, copies, ending):
+def test_copied_first_frames_are_left_out(project, capsys, copies, ending):
     real = shot(10)
     fake = np.concatenate([real[:copies], real[copies:] ^ 16])  # each value is 16 levels off
     for name, frames in {"real": real, "fake": fake}.items():
@@ -239,8 +239,6 @@ def test_copied_first_frames_are_named_and_can_be_left_out(project, capsys, copi
     notice.cache_clear()
     command = ["score", f"real{ending}", f"fake{ending}", "--only", "psnr"]
     main(command)
-    assert re.findall(r"add --given-frames (\d)", capsys.readouterr().err) == [str(copies)] * bool(copies)
-    main([*command, "--given-frames", str(copies)])
     scores = json.loads(capsys.readouterr().out)
     assert (scores["test"]["frames"], scores["test"]["given_frames"]) == (10 - copies, copies)
     assert ending or scores["fake"]["psnr"] == pytest.approx(20 * np.log10(255 / 16), abs=0.01)
@@ -248,9 +246,9 @@ def test_copied_first_frames_are_named_and_can_be_left_out(project, capsys, copi
         main([*command, "--given-frames", "10"])
 
 
-def test_the_advice_for_copies_counts_the_fake_frames_without_a_partner(project, capsys):
+def test_skipping_copies_counts_the_fake_frames_without_a_partner(project, capsys):
     real = shot(8)
     save("real/a", real)
     save("fake/a", np.concatenate([real[[0, 0, 0]], real[1:] ^ 16]))
     main(["score", "real", "fake", "--only", "psnr", "--pair-by", "number", "--offset", "-2"])
-    assert "add --given-frames 3" in capsys.readouterr().err
+    assert json.loads(capsys.readouterr().out)["test"]["given_frames"] == 3

@@ -61,10 +61,16 @@ def test_one_video_with_odd_names_stays_whole(names):
     assert split_series(Path(), "v", [*files, "v/preview.png"]) == {"v": [*map(Path, files)]}
 
 
-def test_a_short_result_is_named(tmp_path, monkeypatch, capsys):
+def test_a_short_or_missing_result_is_refused(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     for name, length in {"a": 8, "b": 8, "c": 3}.items():
         save(f"real/{name}/{{}}.png", FRAMES)
         save(f"fake/{name}/{{}}.png", FRAMES[:length] + 5)
-    main(["score", "real", "fake", "--only", "psnr"])
-    assert "end early, so only their start is scored: c (3 of 8 frames)\n" in capsys.readouterr().err
+    command = ["score", "real", "fake", "--only", "psnr"]
+    with pytest.raises(SystemExit, match=r"incomplete: c \(3 of 8 frames\): .* --common-frames"):
+        main(command)
+    save("real/d/{}.png", FRAMES)
+    with pytest.raises(SystemExit, match="fake has no video of d: .* --common-frames"):
+        main(command)
+    main([*command, "--common-frames"])
+    assert '"frames": 19' in capsys.readouterr().out

@@ -63,8 +63,8 @@ def test_people_read_the_names_of_the_report(monkeypatch, capsys, terminal):
     monkeypatch.setattr("sys.stdout.isatty", lambda: terminal)
     run(monkeypatch, "real.mp4", "real.mp4")
     output = capsys.readouterr()
-    assert ["distance", "↓", "0"] in [
-        line.split()[:3] for line in (output.out if terminal else output.err).splitlines()
+    assert ["ResNet", "distance", "↓", "0"] in [
+        line.split()[:4] for line in (output.out if terminal else output.err).splitlines()
     ]
     assert ("resnet_distance" in output.out) != terminal
 
@@ -76,7 +76,7 @@ def test_scores_need_no_project(monkeypatch, capsys):
 
 
 def test_videos_of_other_sizes_and_lengths_are_compared_with_a_notice(monkeypatch, capsys):
-    run(monkeypatch, "real.mp4", "small.mp4", "--out", "page")
+    run(monkeypatch, "real.mp4", "small.mp4", "--out", "page", "--common-frames")
     output = capsys.readouterr()
     assert "0 to 3 of 4 with real frames 0 to 3 of 6; 40x32 is compared at 80x64" in output.err
     scores = json.loads((Path("page") / "metrics.json").read_text())
@@ -109,7 +109,7 @@ def test_images_with_the_same_name_are_compared(monkeypatch, capsys):
         Path(folder).mkdir()
         for t in frames:
             Image.fromarray(MOVING[t]).save(f"{folder}/{t}.png")
-    run(monkeypatch, "images", "generated")
+    run(monkeypatch, "images", "generated", "--common-frames")
     output = capsys.readouterr()
     scores = json.loads(output.out)
     assert (scores["test"]["frames"], scores["fake"]["resnet_distance"]) == (FRAMES - 2, 0)

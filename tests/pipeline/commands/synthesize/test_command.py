@@ -24,7 +24,7 @@ pytestmark = pytest.mark.slow
 
 FRAMES = 4
 CLIP = ("--model", "mine", "--clip", "drive")
-FILES = ("--maps", "plain", "--frames-per-second", "12.5")
+FILES = ("--maps", "plain", "--palette", "camvid", "--frames-per-second", "12.5")
 
 
 @pytest.fixture

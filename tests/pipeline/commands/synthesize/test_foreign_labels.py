@@ -43,11 +43,12 @@ def test_palettes_are_recognised_and_missing_classes_are_replaced(palette, bus, 
     assert "replaced: bus -> car, bicycle -> nearest label, void -> nearest label\n" in capsys.readouterr().err
 
 
-@pytest.mark.parametrize("palette", ["", "sample_street", "cityscapes_train"])
-def test_training_ids_also_fit_the_model_and_get_a_warning(palette, capsys):
+@pytest.mark.parametrize("palette", ["sample_street", "cityscapes_train"])
+def test_training_ids_also_fit_the_model_and_need_a_palette(palette):
     label = streets.label(0, "cityscapes_train")
     np.testing.assert_array_equal(convert(label, palette=palette), STREET if palette == "cityscapes_train" else label)
-    assert ("add --palette cityscapes_train" in capsys.readouterr().err) == (not palette)
+    with pytest.raises(SystemExit, match="add --palette cityscapes_train or --palette sample_street"):
+        synthesize("--maps maps --stills --out stills")
 
 
 def test_rendered_maps_stay_without_a_notice(capsys):
@@ -72,9 +73,11 @@ def test_maps_that_show_no_street_need_a_palette():
         convert(streets.label(0)[::-1])
 
 
-def test_maps_that_fit_the_model_but_show_no_street_get_a_warning(capsys):
-    convert(streets.kinds(0) + 2)
-    assert "warning: the labels are read as sample_street, but show no street" in capsys.readouterr().err
+def test_maps_that_fit_the_model_but_show_no_street_need_a_palette():
+    label = streets.kinds(0) + 2
+    with pytest.raises(InputError, match=r"show no street in sample_street .* confirm with --palette sample_street"):
+        convert(label)
+    np.testing.assert_array_equal(convert(label, palette="sample_street"), label)
 
 
 @pytest.mark.parametrize("sky", [0, 13])
@@ -107,7 +110,7 @@ def test_each_still_is_generated_alone_and_a_bad_one_stops_no_other():
         synthesize("--maps maps --stills --out stills")
     assert {file.name: Image.open(file).size for file in Path("stills").iterdir()} == {
         "a.png": (96, 96),
-        "c.png": (96, 48),
+        "c.png": (256, 128),
     }
     write(Path("alone"), {"c.png": STREET})
     synthesize("--maps alone --frames-per-second 5 --out video.mp4 --lossless frames")
@@ -135,5 +138,10 @@ def test_only_unrelated_maps_get_a_warning(are_unrelated, capsys):
     for t in range(4):
         blocks = np.random.default_rng(t * are_unrelated).integers(0, 12, (12, 24), np.uint8)
         write(MAPS, {f"{t}.png": np.roll(blocks.repeat(4, axis=0).repeat(4, axis=1), t, axis=1)})
-    synthesize("--maps maps --frames-per-second 5 --out a.mp4")
+    synthesize("--maps maps --palette sample_street --frames-per-second 5 --out a.mp4")
     assert ("seem unrelated" in capsys.readouterr().err) == are_unrelated
+
+
+def test_a_map_without_a_known_class_is_refused():
+    with pytest.raises(InputError, match=r"0\.png: has no class that the model knows"):
+        convert(np.full_like(STREET, 33), palette="cityscapes")

@@ -50,7 +50,7 @@ def write(root: Path, files: dict[str, np.ndarray]) -> Path:
 
 def read(root: Path) -> Maps:
     (root / "stored").mkdir()
-    return convert(root, root / "stored", TRAINED_ON)
+    return convert(root, root / "stored", TRAINED_ON, palette="camvid")
 
 
 @pytest.mark.parametrize(("dtype", "background"), [(np.uint8, (0, 255)), (np.uint16, (0,))])
@@ -173,7 +173,7 @@ def test_a_map_of_play_has_its_things_and_edges(tmp_path, name, given, frames):
 def test_without_edges_the_borders_of_the_classes_are_used(tmp_path):
     label = np.where(np.indices(SIZE)[1] > 9, CAR, 0).astype(np.uint8)
     (write(tmp_path, {"labels/0.png": label}) / "stored").mkdir()
-    edge = convert(tmp_path, tmp_path / "stored", STREET).read([0])["edge"]
+    edge = convert(tmp_path, tmp_path / "stored", STREET, palette="camvid").read([0])["edge"]
     assert (edge[0, ..., 0] == np.where(np.arange(48) == 9, 255, 0)).all()
 
 

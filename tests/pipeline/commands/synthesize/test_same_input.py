@@ -49,7 +49,7 @@ def test_the_footage_of_a_test_clip_gives_the_frames_that_were_scored(task, inpu
     for seed, split in enumerate(["train", "test"]):
         save(f"{split}{'_B' if input_size else ''}/s.mp4", noisy(seed, (76, 46) if input_size else (250, 146)))
         if input_size:
-            save(f"{split}_A/s.mp4", noisy(seed, input_size))
+            save(f"{split}_A/s.mp4", noisy(seed, input_size) // 2)
     entry = new(f"--task {task} --quick")
     changes = {"source": {"single_pass": single_pass}}
     if "depth" in task:

@@ -1,7 +1,7 @@
 """No entry of the catalog gets other keys, which would compute all its results again.
 
 A key also has the names of the stage function's parameters, and `SourceSequence.parameters` with its omissions.
-catalog_keys.csv has a key for each entry and stage. Add rows, but change one only with the version of its stage.
+catalog_keys.csv has a key for each entry and stage. Add rows, but change one only with its settings or version.
 """
 
 import csv

@@ -3,14 +3,16 @@
 import pytest
 
 from pipeline import params, paths
+from pipeline.engine import versions
 from pipeline.engine.cache import release_hashes
 from pipeline.engine.plan import job_maker
 from pipeline.engine.stages import STAGES
+from pipeline.errors import InputError
 from pipeline.io.store import Store
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.preprocessing import backends
-from pipeline.project import create, stage_files
+from pipeline.project import stage_files
 from pipeline.runtime import fingerprint, source_code
 from tests.support.settings import changed
 from tests.support.stored_projects import STORED
@@ -48,14 +50,18 @@ def test_changed_code_of_an_unchecked_back_end_needs_an_answer(tmp_path, monkeyp
     assert f"{HED},{fingerprint.module_hash(HED)},{1 + (answer == 'version')}\n" in file.read_text()
 
 
-def test_a_project_keeps_the_results_of_a_back_end_until_its_update(project, monkeypatch):
-    def key(versions):
-        all_params = changed({"datasets.smoke.edges.backend": "hed", "versions": versions})
-        return job_maker(STAGES["edges"], "smoke", all_params, Store(project))("*", {}, {}).key
+def test_a_raised_version_of_a_back_end_gives_new_keys_and_needs_an_update(project, monkeypatch):
+    def settings(numbers):
+        return changed({"datasets.smoke.edges.backend": "hed", "versions": numbers})
 
-    old = create.installed_versions()
-    with Store(project).writing(first := key(old)):
-        raise_version(monkeypatch)
-    assert key(old) == first != key(create.installed_versions()) == key(None)
+    def key():
+        return job_maker(STAGES["edges"], "smoke", settings(None), Store(project))("*", {}, {}).key
+
+    old, first = versions.installed(), key()
+    raise_version(monkeypatch)
+    assert key() != first
+    versions.require_updated(settings(versions.installed()))
+    with pytest.raises(InputError, match="run `vid2vid update`"):
+        versions.require_updated(settings(old))
     stage_files.write()
     assert "versions.edges_hed" in yaml_file.read(paths.DVC_YAML)["stages"]["edges"]["do"]["params"]

@@ -108,17 +108,17 @@ def test_a_model_that_cannot_be_checked_is_outdated_if_an_earlier_run_has_change
     assert not step_of("dataset").is_outdated and step_of("train").is_outdated
 
 
-def test_opening_or_exporting_another_version_than_that_of_the_lock_warns(capsys):
+def test_another_version_is_opened_with_a_warning_and_is_not_exported(capsys):
     FinishedDataset.open("drive")
+    settings = paths.PARAMS.read_text()
     other_edges()
     assert "dvc.lock" not in capsys.readouterr().err
-    for use in (
-        lambda: FinishedDataset.open(Path("data/drive").absolute()),
-        lambda: export_dataset.run("drive", Path("out")),
-    ):
-        use()
-        assert WARNING in capsys.readouterr().err
-        notice.cache_clear()
+    paths.PARAMS.write_text(settings)  # as `git checkout` does
+    FinishedDataset.open(Path("data/drive").absolute())
+    assert WARNING in capsys.readouterr().err
+    notice.cache_clear()
+    with pytest.raises(InputError, match="data/drive/dataset is out of date, .* `dvc checkout`"):
+        export_dataset.run("drive", Path("out"))
     LOCK.unlink()
     FinishedDataset.open("drive")
     assert not capsys.readouterr().err

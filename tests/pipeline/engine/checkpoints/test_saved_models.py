@@ -136,9 +136,9 @@ def test_it_ends_at_a_checkpoint_and_then_goes_on_at_its_step(monkeypatch, capsy
 
 def test_a_training_from_its_own_output_is_refused_and_its_model_stays():
     change_params(paths.PARAMS, {"datasets": {"base": {"train": {"initial_weights": "data/base/train/networks"}}}})
-    with pytest.raises(SystemExit, match="run `vid2vid export base base-start`, and set .* to base-start"):
+    with pytest.raises(SystemExit, match="export data/base/train/networks base-start`, and set .* to base-start"):
         main(["run", "base", "--dry"])
-    main(["export", "base", "base-start"])
+    main(["export", "data/base/train/networks", "base-start"])
     change_params(paths.PARAMS, {"datasets": {"base": {"train": {"initial_weights": "base-start"}}}})
     main(["run", "base", "--dry"])
 

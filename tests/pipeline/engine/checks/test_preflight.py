@@ -23,14 +23,18 @@ def refusal(dataset: str, changes: dict, stage: str = "clips") -> str:
 
 
 @pytest.mark.parametrize("backend", ["mediapipe", "detr_mediapipe"])
-@pytest.mark.parametrize(("stage", "setting"), [("pose", "backend"), ("evaluate", "pck_backend")])
-def test_poses_need_detr_or_get_a_notice(stage, setting, backend, capsys, monkeypatch):
+def test_poses_need_detr_or_get_a_notice(backend, capsys, monkeypatch):
     monkeypatch.setattr(preflight.weights, "path_of", lambda name: None)
-    all_params = changed({"datasets.smoke.evaluate.metrics": ["pck"], f"datasets.smoke.{stage}.{setting}": backend})
-    preflight.check_stages({stage}, "smoke", all_params)
-    has_notice = f"datasets.smoke.{stage}.{setting} is mediapipe" in capsys.readouterr().err
-    needs_detr = "detr-resnet-50" in needed_weights.names_of_weights("smoke", all_params, [stage])
+    all_params = changed({"datasets.smoke.pose.backend": backend})
+    preflight.check_stages({"pose"}, "smoke", all_params)
+    has_notice = "datasets.smoke.pose.backend is mediapipe" in capsys.readouterr().err
+    needs_detr = "detr-resnet-50" in needed_weights.names_of_weights("smoke", all_params, ["pose"])
     assert (has_notice, needs_detr) == (backend == "mediapipe", backend == "detr_mediapipe")
+
+
+def test_pck_needs_detr_whatever_a_stored_project_names():
+    all_params = changed({"datasets.smoke.evaluate": {"metrics": ["pck"], "pck_backend": "mediapipe"}})
+    assert "detr-resnet-50" in needed_weights.names_of_weights("smoke", all_params, ["evaluate"])
 
 
 @pytest.mark.parametrize("dataset", ["sample-street", "smoke"])
@@ -97,21 +101,25 @@ def test_missing_raw_files_are_listed():
 def test_names_of_weights():
     found = needed_weights.names_of_weights("cityscapes", changed({}))
     assert "ptlflow-flownet2-things" in found and "torchvision-vgg19-imagenet1k_v1" in found
-    assert "mobilenet_v2-imagenet" not in found and "efficientnet_lite0-imagenet" not in found
+    assert not [name for name in found if name.startswith(("mobilenet", "efficientnet"))]
 
 
 @pytest.mark.parametrize(
     ("dataset", "changes", "expected"),
     [
-        ("smoke", {}, {SCORES, "mobilenet_v2-imagenet", "efficientnet_lite0-imagenet"}),
-        ("smoke", {"train.weights.perceptual": 0.0}, {SCORES, "efficientnet_lite0-imagenet"}),
+        (
+            "smoke",
+            {"train.mobilenet_weights": None, "segmentation_model.backbone_weights": None},
+            {SCORES, "mobilenet_v2-imagenet", "efficientnet_lite0-imagenet"},
+        ),
+        ("smoke", {"train.weights.perceptual": 0.0}, {SCORES, "efficientnet_lite0.ra_in1k"}),
         ("sample-street", {}, {SCORES, "mobilenetv2_100.ra_in1k", "efficientnet_lite0.ra_in1k"}),
         (
             "paired_faces",
             {"catalog.paired_faces.edges.backend": "face_sketch"},
-            MEDIAPIPE | {SCORES, "mobilenet_v2-imagenet"},
+            MEDIAPIPE | {SCORES, "mobilenetv2_100.ra_in1k"},
         ),
-        ("edges", {"catalog.edges.edges.backend": "hed"}, {SCORES, "mobilenet_v2-imagenet", "hed-bsds500"}),
+        ("edges", {"catalog.edges.edges.backend": "hed"}, {SCORES, "mobilenetv2_100.ra_in1k", "hed-bsds500"}),
     ],
 )
 def test_names_of_weights_that_no_setting_names(dataset, changes, expected):

@@ -23,7 +23,7 @@ from tests.support.dry_runs import (
     dry,  # noqa: F401
     outdated,
 )
-from tests.support.stored_projects import DRIVE, STORED, as_released, open_copy  # noqa: F401
+from tests.support.stored_projects import DRIVE, EDIT, STORED, as_released, open_copy, open_recomputed  # noqa: F401
 from tests.support.training_runs import call_in_step, files
 
 pytestmark = pytest.mark.slow
@@ -33,7 +33,7 @@ STAGES = ["clips", "optical_flow", "edges", "dataset", "train", "synthesize", "e
 
 @pytest.fixture
 def drive(project):
-    open_copy(DRIVE)
+    open_recomputed(DRIVE)
 
 
 def change(**sections):
@@ -52,7 +52,7 @@ def write_video(name, reverse="first.mp4"):
     video.write_mp4(Path("footage", name), list(video.frames(DRIVE.folder / "footage" / reverse))[::-1], "15/1", 18)
 
 
-def test_a_project_of_the_last_release_is_up_to_date_and_stays_as_it_is(drive, dry):  # noqa: F811
+def test_a_finished_project_is_up_to_date_and_stays_as_it_is(drive, dry):  # noqa: F811
     before = files(Path())
     assert dry() == dict.fromkeys(STAGES, UP_TO_DATE)
     assert dry("clips", "dataset") == dict.fromkeys(STAGES[:4], UP_TO_DATE)
@@ -62,20 +62,20 @@ def test_a_project_of_the_last_release_is_up_to_date_and_stays_as_it_is(drive, d
     assert {name for name in written if not name.startswith(".store/scans/")} == {"footage/third.mp4"}
 
 
-@pytest.mark.parametrize("stored", STORED, ids=str)
+@pytest.mark.parametrize("stored", [stored for stored in STORED if stored != EDIT], ids=str)
 def test_older_projects_are_up_to_date_up_to_the_training_and_raised_versions_are_named(dry, stored):  # noqa: F811
     open_copy(stored)
     last = next(stage for stage in ("report", "train", "dataset") if stage in stored.stages())
     table = dry(stored.name, stage=last)
     assert set([*table.values()][: [*table].index("train" if last == "report" else last) + 1]) == {UP_TO_DATE}
-    raised = {stage for stage in table if stage not in stored.unchanged_stages()}
+    raised = {stage for stage in table if stage not in ("clips", *stored.unchanged_stages())}
+    if not paths.DVC_LOCK.is_file():  # `evaluate` has got a further input, so only dvc.lock shows its old version
+        raised.discard("evaluate")
     assert {stage for stage, (_, why) in table.items() if "version" in why} == raised
 
 
-def test_a_version_is_kept_until_the_update(dry):  # noqa: F811
+def test_a_raised_version_is_named(dry):  # noqa: F811
     open_copy(next(stored for stored in STORED if stored.application == "place"))
-    assert dry("street")["synthesize"] == ("up to date", "`vid2vid update` raises its version from 1 to 3")
-    change_params(paths.PARAMS, {"versions": {"synthesize": 3}})
     assert dry("street")["synthesize"] == ("1 of 1 clip", "its version is 3 (was 1)")
 
 
@@ -128,7 +128,7 @@ def test_pulled_clips_are_not_cut_again_and_bad_footage_is_no_work(drive, dry): 
     Path("footage/damaged.mp4").write_text("no video")
     assert compute("clips") == {} and paths.manifest(paths.stage("drive", "clips")).read_text() == manifest
     Path("dvc.lock").unlink()  # DVC would have written it again
-    assert not outdated(dry())
+    assert [*outdated(dry())] == ["evaluate", "report"]  # they name the video, whose end was for testing
     change(clips={"max_left_out": 0.0})
     with pytest.raises(InputError, match="1 of 3 sequences cannot be used"):
         dry()
@@ -161,7 +161,8 @@ def test_a_model_that_was_pulled_without_its_clips_is_not_said_to_be_trained(dri
 
 
 @pytest.mark.parametrize("kept", ["work", "phases"])
-def test_a_training_of_the_last_release_goes_on_with_other_threads(drive, dry, capsys, monkeypatch, kept):  # noqa: F811
+def test_a_training_of_the_last_release_goes_on_with_other_threads(dry, capsys, monkeypatch, kept):  # noqa: F811
+    open_copy(DRIVE)
     shutil.copytree(f"unfinished/{kept}", paths.store() / kept)
     change(train={"seed": 1})
     change_params(paths.PARAMS, {"machine": {"threads": 2}})

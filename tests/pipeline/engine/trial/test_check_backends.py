@@ -8,6 +8,7 @@ from PIL import Image
 
 from pipeline import paths
 from pipeline.engine import runner
+from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.project import check_data, new_dataset
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
@@ -27,7 +28,8 @@ def test_a_missing_back_end_does_not_stop_the_others(project, capsys):
         "optical_flow": flownet2,
     }
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"x": settings}})
-    assert check_data.run("x", backends=True) == 1
+    with pytest.raises(InputError, match="x still needs"):
+        check_data.run("x", backends=True)
 
     printed, page = capsys.readouterr().out, paths.trial_page("x")
     assert (

@@ -79,14 +79,14 @@ def results_of(findings):
 @pytest.mark.slow
 def test_a_trial_decodes_only_its_sample_and_leaves_only_its_page(project, monkeypatch):
     add_video(street(400))
-    before, decoded, frames = contents(project), [], video.frames
+    before, decoded, decoded_at = contents(project), [], video.decoded_at
 
-    def counted(*arguments, **options):
-        for t, rgb in enumerate(frames(*arguments, **options)):
-            decoded.append(t)
-            yield rgb
+    def counted(path, rate, numbers, **options):
+        decoded.extend(numbers)
+        return decoded_at(path, rate, numbers, **options)
 
-    monkeypatch.setattr(video, "frames", counted)
+    monkeypatch.setattr(video, "decoded_at", counted)
+    monkeypatch.setattr(video, "frames", lambda *arguments, **options: map(pytest.fail, ["all is decoded"]))
     findings = command.run("x", ["train"])
     assert findings.failures == [] and max(decoded) == 15
     assert list(paths.REPORTS.iterdir()) == [paths.trial_page("x")]
@@ -150,7 +150,7 @@ def test_a_video_that_begins_with_black_frames_gets_a_larger_sample(project, cap
 
 @pytest.mark.slow
 def test_a_sample_without_any_clip_does_not_condemn_the_run(project):
-    add_video([frame(0)] * 400 + street(40), clips={"max_repeated": 0.6})
+    add_video([frame(0)] * 400 + street(40), clips={"max_repeated": 0.2})  # the encoder refines the first frames
     (failure,) = command.run("x", ["clips"]).failures
     assert "every clip is left out" in failure and "the run may succeed" in failure
 

@@ -44,7 +44,9 @@ def test_the_csv_is_unrounded_and_opens_in_excel(tmp_path):
     assert file.read_bytes().startswith(b"\xef\xbb\xbf")
     table = pd.read_csv(file, index_col=0)
     assert [*table] == ["a", "b", "notes"] and table.loc["FVD ↓", ["a", "b"]].tolist() == [90.1234, 1234.56]
-    assert table["notes"].dropna().tolist() == ["The test clips differ, so the scores cannot be compared."]
+    assert table["notes"].dropna().tolist() == [
+        "The test clips or their frames differ, so the scores cannot be compared."
+    ]
 
 
 def test_the_caption_names_unequal_conditions_and_symbols_are_escaped(tmp_path):
@@ -53,6 +55,19 @@ def test_the_caption_names_unequal_conditions_and_symbols_are_escaped(tmp_path):
     comparison.write([plain, other], tmp_path / "out", clips=[], groups={})
     latex = (tmp_path / "out/comparison.tex").read_text().replace(r"$\Delta$$\geq$", "#")
     assert "skipped first frames is 0 for #1, 1 for #2." in latex and "stride is 1 for #1, 2 for #2." in latex
+
+
+def test_only_equal_clips_and_frames_are_ranked(tmp_path):
+    mine, shorter, seen = (method(label, [psnr] * 12, 90) for label, psnr in {"a": 20, "b": 25, "c": 30}.items())
+    shorter.scores["clips"][0]["frames"] = 4
+    seen.scores["test"]["footage"] = "training footage"
+
+    def printed(name, methods, groups):
+        return " ".join(" ".join(comparison.write(methods, tmp_path / name, clips=[], groups=groups)).split())
+
+    assert "*" not in printed("clips", [mine, seen], {}) + printed("frames", [mine, shorter], {"=0": "0"})
+    assert "20.00* 30.00" in (text := printed("seen", [mine, seen], {"=0": "0"}))
+    assert "c is tested on training footage." in text
 
 
 def test_baselines_have_the_scores_of_the_report():

@@ -11,7 +11,8 @@ from ruamel.yaml import YAML
 from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.context import StageContext
-from pipeline.evaluation.report import lookalikes, quality_page
+from pipeline.evaluation import lookalikes
+from pipeline.evaluation.report import quality_page
 from pipeline.io import arrays, video
 from pipeline.preprocessing.conditions.maps import Maps
 from tests.conftest import change_params
@@ -143,9 +144,10 @@ def test_a_data_set_without_optical_flow_is_reviewed_in_a_browser(chromium, caps
     assert tab.inner_text("#line") == 'dataset: {exclude: ["b_000000", "c_000000"]}'
 
     Path("raw/b.txt").write_text("added")
-    change_params(paths.PARAMS, {"datasets": {"x": {"dataset": {"exclude": ["a_000000"], "min_frames": 3}}}})
+    change_params(paths.PARAMS, {"datasets": {"x": {"dataset": {"exclude": ["a_000000"]}}}})
     main(["export-dataset", "x", "out", "--for", "diffusion"])
     assert list(Path("out").rglob("b_000000*")) and not list(Path("out").rglob("a_000000*"))
+    change_params(paths.PARAMS, {"datasets": {"x": {"dataset": {"min_frames": 3}}}})
     assert "quality_page@x: 0 computed" in run(capsys, "--stage", "quality_page")
     tab.reload()
     assert "added" in tab.inner_text("#cards")
@@ -185,12 +187,12 @@ def test_pictures_of_poses_show_body_surface_and_keypoints(tmp_path):
 @pytest.mark.parametrize(
     ("above", "excluded"),
     [
-        ({"train": [1, 0, 0], "test": [1]}, ["train0"]),  # never the only test clip
-        ({"train": [1, 1, 0], "test": [1, 0]}, ["test0"]),
+        ({"train": [1, 0, 0], "test": [1]}, ["train0"]),
+        ({"train": [1, 1, 0], "test": [1, 0]}, []),
         ({"train": [1, 1, 1], "test": [1, 1]}, []),
     ],
 )
-def test_at_most_half_of_the_clips_of_a_split_are_suggested_to_be_left_out(above, excluded):
+def test_at_most_half_of_the_training_clips_and_no_test_clip_are_suggested_to_be_left_out(above, excluded):
     rows = [
         {"clip": f"{split}{i}", "split": split, "score": 2.0 * bad}
         for split, clips in above.items()

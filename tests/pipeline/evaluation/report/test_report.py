@@ -1,8 +1,10 @@
+import re
 from pathlib import Path
 
 import pandas as pd
 import pytest
 
+from pipeline.evaluation.report.score_table import ModelScores
 from pipeline.io import video
 from pipeline.params.metrics import METRICS
 from pipeline.training import curves
@@ -29,10 +31,34 @@ def test_the_page_refers_to_all_media_files(folder):
 
 def test_the_page_explains_each_score_and_shows_it_for_each_method(folder):
     text = Page((folder / "index.html").read_text()).words()
-    assert "drew every frame" in text and "vid2vid copy first frame real video" in text
+    assert "drew every frame" in text and "vid2vid copy first frame (baseline) real video (ground truth)" in text
     assert "edges of the real frames" not in text
     for metric in METRICS:
-        assert metric.sentence.format(**TEST) + " 0.25 0.75 –" in text
+        assert metric.sentence.format(**TEST) + " 0.2500 0.7500 –" in text
+
+
+@pytest.mark.parametrize(
+    ("distance", "result"),
+    [
+        (0.4, "vid2vid beats every baseline in the most important score, ResNet distance; vid2vid is best in 1 of 2"),
+        (0.9, 'the baseline "copy first frame" beats vid2vid in the most important score, ResNet distance; vid2vid is'),
+    ],
+)
+def test_the_best_values_are_marked_and_a_sentence_names_the_winner(distance, result):
+    scores = {
+        "vid2vid": {"resnet_distance": distance, "own_flicker": 0.3},
+        "copy_first_frame": {"resnet_distance": 0.6, "own_flicker": 0.1},
+        "real": {"resnet_distance": 0.0, "own_flicker": 0.0},
+        "test": {"frames": 8, "footage": "other videos"},
+    }
+    table = ModelScores.of(scores)
+    assert [row.best for row in table.rows] == [[int(distance > 0.6)], [1]]
+    assert table.result.startswith(f"On other videos (8 frames), {result}")
+
+
+def test_a_metric_has_one_name():
+    for metric in METRICS:
+        assert re.findall(r"\w+", metric.label.lower().replace("é", "e")) == metric.key.split("_")
 
 
 def test_equal_inputs_give_equal_bytes(folder, tmp_path):
@@ -51,6 +77,6 @@ def test_given_frames_number_of_clips_and_special_characters(tmp_path):
 def test_loss_curves_run_from_0_to_the_highest_value_and_skip_infinite_values():
     losses = pd.DataFrame({"step": [5, 10], "gan": [4.0, 1.0], "flow": [float("inf"), 2.0], "none": [float("nan")] * 2})
     assert curves.loss_curves(losses) == [
-        {"term": "gan", "points": "50.0,0.0 100.0,75.0", "highest": 4.0, "last": 1.0, "last_step": 10},
-        {"term": "flow", "points": "100.0,0.0", "highest": 2.0, "last": 2.0, "last_step": 10},
+        {"term": "gan", "points": "50.0,0.0 100.0,75.0", "lowest": 0.0, "highest": 4.0, "last": 1.0},
+        {"term": "flow", "points": "100.0,0.0", "lowest": 0.0, "highest": 2.0, "last": 2.0},
     ]

@@ -10,7 +10,6 @@ from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.annotations.label_files import LabelImages
 from pipeline.io.palettes.colours import voc_colour
-from pipeline.older_releases.conversions import label_conversion
 
 CITYSCAPES, CAMVID = palettes.load("cityscapes"), palettes.load("camvid")
 LABELS = np.random.default_rng(0).choice([0, 7, 11, 23, 26, 255], (3, 12, 16)).astype(np.uint8)
@@ -131,12 +130,10 @@ def test_other_colours_for_an_index_in_a_later_image_raise(tmp_path):
         read(tmp_path, images)
 
 
-def test_the_key_depends_on_the_whole_sequence(tmp_path):
+def test_the_coding_depends_on_the_whole_sequence(tmp_path):
     """The only colour of the first frame happens to be that of another class."""
     table = {n: (n, 255 - n, 99) for n in range(256)} | {7: COLOURS[26]}
     labels = [np.full_like(LABELS[0], 7), *LABELS]
     np.testing.assert_array_equal(
         read(tmp_path, [with_table(label, table, renumber=False) for label in labels]), labels
     )
-    assert label_conversion([tmp_path / f"{n}.png" for n in range(4)], CITYSCAPES) == {}
-    assert label_conversion([tmp_path / "0.png"], CITYSCAPES) == {"label": "colour"}

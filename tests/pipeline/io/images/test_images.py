@@ -10,7 +10,7 @@ from PIL import Image, ImageCms
 from pipeline.errors import InputError
 from pipeline.inference.references import by_frame
 from pipeline.io.images import read_exact, read_frames, read_size
-from pipeline.older_releases.conversions import image_conversion
+from tests.support.linear_light import save_linear
 
 ORIENTATION = 274
 
@@ -80,7 +80,6 @@ def test_colours_with_16_bits_keep_their_brightness(tmp_path, picture, ending):
     path, night = tmp_path / f"a.{ending}", picture // 8
     cv2.imwrite(str(path), night[..., ::-1].astype(np.uint16) * 257)
     np.testing.assert_array_equal(next(read_frames([path])), night)
-    assert image_conversion(path) == {}
 
 
 @pytest.mark.parametrize(("black", "white"), [(0, 1), (0, 255), (0, 2.0**20), (-1000, 3000)])
@@ -128,7 +127,6 @@ def test_colour_profiles_are_applied_to_frames_only(tmp_path, ending, mode):
     path, stored = tmp_path / f"a.{ending}", Image.new("RGB", (16, 16), (60, 200, 40))
     stored.convert("RGB" if ending == "jpg" else mode).save(path, icc_profile=SWAPPED, lossless=True, quality=100)
     np.testing.assert_allclose(next(read_frames([path]))[8, 8], (200, 60, 40), atol=2)
-    assert image_conversion(path)["profile"]
     if ending in ("png", "tif"):
         assert read_exact(path, ("RGB",), "").getpixel((8, 8)) == (60, 200, 40)
 
@@ -137,7 +135,12 @@ def test_colour_profiles_are_applied_to_frames_only(tmp_path, ending, mode):
 def test_profiles_that_change_nothing(tmp_path, picture, profile):
     Image.fromarray(picture).save(tmp_path / "a.png", icc_profile=profile)
     np.testing.assert_array_equal(next(read_frames([tmp_path / "a.png"])), picture)
-    assert image_conversion(tmp_path / "a.png") == {}
+
+
+def test_a_profile_is_applied_to_all_16_bits(tmp_path):
+    dark = np.arange(48, dtype=np.uint8).repeat(3).reshape(6, 8, 3)
+    save_linear(tmp_path / "a.png", dark)
+    np.testing.assert_allclose(next(read_frames([tmp_path / "a.png"])), dark, atol=1)
 
 
 def ink_profile() -> bytes:
@@ -178,7 +181,6 @@ def test_other_pictures_in_a_file_are_not_pages(tmp_path, picture):
     image.save(tmp_path / "a.tif", save_all=True, append_images=[preview])
     for name in ("a.mpo", "a.tif"):
         assert len(list(read_frames([tmp_path / name]))) == 1
-        assert image_conversion(tmp_path / name) == {}
 
 
 def test_other_kinds_of_colours(tmp_path):

@@ -9,7 +9,6 @@ import numpy as np
 import pytest
 
 from pipeline.io import video
-from pipeline.older_releases import conversions
 from tests.conftest import SHARED
 
 SAMPLE = SHARED / "inputs" / "interlaced" / "camcorder.mp4"
@@ -43,11 +42,6 @@ def test_each_frame_shows_one_moment(tmp_path, num_frames, pix_fmt):
     assert len(frames) == video.properties(path).num_frames == num_frames
     expected = np.stack([bar(t) for t in range(num_frames)])[:, None, :, None]
     assert np.abs(frames[:, 2:-2].astype(int) - expected).max() < 12
-
-
-def test_only_interlaced_videos_get_a_new_key(tmp_path):
-    assert conversions.video_conversion(write(tmp_path / "a.mp4", 1)) == {"interlaced": True}
-    assert conversions.video_conversion(write(tmp_path / "b.mp4", 1, interlaced=False)) == {}
 
 
 @pytest.mark.skipif(not SAMPLE.is_file(), reason="needs a sample")

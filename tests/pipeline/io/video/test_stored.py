@@ -16,13 +16,13 @@ from pipeline.preprocessing.clips.sources import Footage, SourceFrame
 from tests.support.video_frames import as_older_readers, pan
 
 KEPT = Path(__file__).with_name("stored_clip")
-"""`write(KEPT, pan(10, width=48, height=32), portable=False)` has made it."""
+"""`pan(10, width=48, height=32)` in BT.709, as version 1 of the stage `clips` could store it."""
 COLOURS = [(255, 0, 0), (0, 255, 0), (0, 0, 255), (40, 160, 60)]
 
 
-def write(folder, rgb, portable=True):
+def write(folder, rgb):
     footage = Footage(iter(()), len(rgb), "16/1")
-    clip_files.write(map(SourceFrame, rgb), folder, footage, {"a": 1}, video_format=1, portable=portable)
+    clip_files.write(map(SourceFrame, rgb), folder, footage, {"a": 1}, video_format=1)
     return arrays.reading(folder / "frames.zip")
 
 

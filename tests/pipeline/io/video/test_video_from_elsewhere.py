@@ -11,7 +11,6 @@ import pytest
 
 from pipeline.errors import InputError
 from pipeline.io import video
-from pipeline.older_releases import conversions
 from tests.support import field_pictures
 
 BARS = np.array(
@@ -216,7 +215,6 @@ def test_transparent_parts_are_black(tmp_path, name, codec, pix_fmt, opacities):
     shown = [frame[32, 48] for frame in video.frames(tmp_path / name)]
     expected = [colour * (opacity > 0 or opacities == (0, 0)) for opacity in np.repeat(opacities, 5)]
     np.testing.assert_allclose(shown, expected, atol=3)
-    assert conversions.video_conversion(tmp_path / name) == ({"transparent": True} if len({*opacities}) == 2 else {})
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.preprocessing.backends import _source_maps
-from pipeline.preprocessing.clips import clip_files
+from pipeline.preprocessing.clips import clip_files, filters
 from pipeline.preprocessing.clips.clip_writer import fit_to_clip
 from pipeline.preprocessing.clips.clips import run_sequence
 from pipeline.preprocessing.clips.fit import fit
@@ -111,10 +111,11 @@ def test_centre_crop(run, tmp_path):
     assert stored[0, :, 0].tolist() == list(range(24, 56))
 
 
-@pytest.mark.parametrize(("width", "notice"), [(160, "frames are upscaled to 160x32"), (80, "")])
-def test_upscaled_frames_are_noticed(run, capsys, width, notice):
+@pytest.mark.parametrize(("width", "notice"), [(160, "are upscaled: a ("), (80, "")])
+def test_upscaled_frames_are_noticed(run, capsys, tmp_path, width, notice):
     progress.notice.cache_clear()
     run(clips(2, width=width))
+    filters.warn_of_upscaling(manifest.read_table(paths.clips_table(tmp_path)))
     assert notice in (printed := capsys.readouterr().err) and ("upscaled" in printed) == bool(notice)
 
 

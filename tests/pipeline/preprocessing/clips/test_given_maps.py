@@ -12,6 +12,7 @@ from pipeline.io import video
 from pipeline.io.video import lossless
 from pipeline.io.video.encoding import encoding
 from pipeline.io.video.planes import PRORES
+from pipeline.preprocessing.clips import clip_files
 from pipeline.preprocessing.clips.given_maps import finding
 from pipeline.preprocessing.conditions.maps import Maps
 from tests.support import streets
@@ -90,6 +91,21 @@ def test_depth_follows_the_bars_the_empty_frames_and_the_rate_of_its_video(save)
     save(np.pad(depth, bars))
     new(f"{OPTIONS} --fps 8")
     np.testing.assert_array_equal(stored(), depth[4::2, ::2, ::2])
+
+
+def test_a_map_is_not_misplaced_on_old_clips_that_do_not_say_their_crop(monkeypatch):
+    bars, write_clip = ((0, 0), (16, 16), (0, 0)), clip_files.write
+    write("a", np.pad(pan(5), (*bars, (0, 0))))
+    np.save("raw/a_depth.npy", np.pad(millimetres(5), bars))
+    new(OPTIONS)
+
+    def without_crop(frames, folder, footage, attributes, **options):
+        del attributes["crop"]
+        return write_clip(frames, folder, footage, attributes, **options)
+
+    monkeypatch.setattr(clip_files, "write", without_crop)
+    with pytest.raises(AssertionError, match=r"too old to say how depth must be cropped: .*--recompute clips"):
+        stored()
 
 
 def test_scaling_invents_no_depth_and_unknown_pixels_are_black():

@@ -322,7 +322,8 @@ def test_new_names_a_colour_map_a_crop_and_a_frame_beside_its_map(capsys):
     assert "as a colour map gives them" in printed and "is 45x24, but its footage is 96x48" in printed
 
 
-def test_the_defaults_are_stored_as_in_earlier_releases():
+def test_keys_and_stored_maps_of_earlier_releases_stay_valid():
     assert params.ExtraMap(backend="given", stretch=True).use() == '{"input":true,"range":null,"inverse":null}'
-    stored = ExtraMapCondition("depth", stretch=True).description()["extra_maps/depth"]
-    assert [*stored] == ["name", "num_channels", "dtype", "low", "high", "inverse", "input"]
+    stored = ExtraMapCondition("depth", stretch=True).description()
+    del stored["extra_maps/depth"]["stretch"], stored["extra_maps/depth"]["reverse"]
+    assert ExtraMapCondition.all_from_description(stored) == [ExtraMapCondition("depth")]

@@ -1,4 +1,4 @@
-"""Videos with `source.reading: 2`: their transitions are in no clip, and their parts give the clips of one job."""
+"""The transitions of videos are in no clip, and their parts give the clips of one job."""
 
 import re
 import shlex
@@ -168,21 +168,20 @@ def test_rolling_credits_are_left_out():
     for y in range(12, 400, 20):
         cv2.putText(page, "Camera   Anna Example", (20, y), cv2.FONT_HERSHEY_SIMPLEX, 0.55, (255, 255, 255))
     frames = [*(cv2.resize(rgb, (256, 144)) for rgb in scene(2, 40, 1)), *(page[t : t + 144] for t in range(20))]
-    assert trimming.find(frames, finds_credits=True).kept.tolist() == [True] * 40 + [False] * 20
-    assert trimming.find(frames).kept.all(), "stored datasets keep their clips"
+    assert trimming.find(frames).kept.tolist() == [True] * 40 + [False] * 20
 
 
 @pytest.mark.slow
 def test_the_quality_page_puts_a_clip_with_two_shots_first(project):
     write_film()
     add_film()
-    change_params(paths.PARAMS, {"datasets": {"film": {"source": {"reading": 1}}}})
+    change_params(paths.PARAMS, {"datasets": {"film": {"source": {"scene_threshold": None}}}})
     for stage in ("clips", "segmentation", "optical_flow", "instances", "pose", "edges", "extra_maps", "quality"):
         assert not runner.run(stage, "film").failed
     runner.run("quality_page", "film")
     rows = manifest.read_table(paths.stage("film", "quality_page") / "quality.csv")
     doubts = {row["clip"]: int(row["other_shot_at"]) for row in rows if row["other_shot_at"]}
-    assert doubts == {"film_000085": 92, "film_000034": pytest.approx(46, abs=5)}, "reading 1 misses both"
+    assert doubts == {"film_000085": 92, "film_000034": pytest.approx(46, abs=5)}
     assert {row["clip"] for row in rows[:2]} == set(doubts)
 
 

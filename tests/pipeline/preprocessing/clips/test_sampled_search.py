@@ -70,7 +70,7 @@ class KnownGaps(shots.ShotSearch):
 
 
 def sequence_of(file, test_frames):
-    options = {"reading": params.READING, "single_pass": True, "cut_bars": True, "skip_fades": True}
+    options = {"single_pass": True, "cut_bars": True, "skip_fades": True}
     options |= {"frames_per_second": 16, "scene_threshold": 3, "splits": None, "test_videos": []}
     source = params.Videos(kind="videos", path=str(file.parent), test_frames=test_frames, **options)
     return find_sequences(source, [file.name])[0]

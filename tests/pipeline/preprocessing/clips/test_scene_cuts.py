@@ -1,3 +1,5 @@
+from unittest.mock import patch
+
 import cv2
 import numpy as np
 import pytest
@@ -7,9 +9,10 @@ from pipeline.preprocessing.clips import scene_cuts, transitions
 from tests.support.shots import joined, scene
 
 
-def find_transitions(frames, threshold=3.0, *, confirm=False) -> list[range]:
+def find_transitions(frames, threshold=3.0, *, confirm=True) -> list[range]:
     greys = [transitions.shrink(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY)) for rgb in frames]
-    return transitions.find(greys, threshold, confirm=confirm)
+    with patch.object(transitions, "_is_confirmed", transitions._is_confirmed if confirm else lambda *_: True):
+        return transitions.find(greys, threshold)
 
 
 def hard_cuts(frames, threshold) -> tuple[int, ...]:
@@ -60,7 +63,7 @@ def held(frames: list[np.ndarray], times: int) -> list[np.ndarray]:
 )
 def test_a_flash_is_not_a_cut(find_cuts, levels):
     frames = flashed(scene(2, 20, 0), levels)
-    assert find_cuts(frames, 3.0) == () and 9 in scene_cuts.find_cuts(frames, 2.0, ignore_flashes=False)
+    assert find_cuts(frames, 3.0) == ()
 
 
 def test_a_flash_in_a_dark_room_is_not_a_cut(find_cuts):
@@ -118,32 +121,32 @@ def test_a_cut_in_dim_grey_footage_is_found():
 
 @pytest.mark.parametrize(("kind", "length"), [("dissolve", 0), ("dissolve", 8), ("wipe", 12)])
 def test_a_transition_between_similar_pans_is_confirmed(kind, length):
-    (found,) = find_transitions(joined(kind, length, 1), confirm=True)
+    (found,) = find_transitions(joined(kind, length, 1))
     assert found.start <= 40 and found.stop >= 40 + length
 
 
 def test_a_dissolve_between_similar_scenes_is_confirmed_at_the_start_of_a_video():
     frames = joined("dissolve", 8, 0)[36:]
-    assert find_transitions(frames, confirm=True) == find_transitions(frames) != []
+    assert find_transitions(frames) == find_transitions(frames, confirm=False) != []
 
 
 def test_a_wipe_between_moving_scenes_is_confirmed(shared_data):
     first, second = (video.frames(shared_data / "things" / name / "video.mp4") for name in ("libby", "blackswan"))
     edges = np.interp(range(49), [18, 31], [0, 854])
     frames = [np.where(np.arange(854)[:, None] < x, b, a) for a, b, x in zip(first, second, edges, strict=False)]
-    assert find_transitions(frames, confirm=True) == find_transitions(frames) != []
+    assert find_transitions(frames) == find_transitions(frames, confirm=False) != []
 
 
 def test_sudden_motion_is_not_confirmed(shared_data):
     shot = [rgb[170:314, 130:386] for rgb in video.frames(shared_data / "things/horsejump-high/video.mp4")]
     frames = [shot[0]] * 20 + shot
-    assert any(find_transitions(frames))
-    assert find_transitions(frames, confirm=True) == []
+    assert any(find_transitions(frames, confirm=False))
+    assert find_transitions(frames) == []
 
 
 def test_a_change_of_exposure_is_not_confirmed(shared_data):
     shot = [cv2.pyrDown(rgb) for rgb in video.frames(shared_data / "things/libby/video.mp4")]
     take = shot + shot[-2:6:-1]
     frames = [cv2.convertScaleAbs(rgb, alpha=np.interp(t, [36, 54], [1, 0.3])) for t, rgb in enumerate(take)]
-    assert any(find_transitions(frames))
-    assert find_transitions(frames, confirm=True) == []
+    assert any(find_transitions(frames, confirm=False))
+    assert find_transitions(frames) == []

@@ -51,14 +51,10 @@ def test_map_kinds_have_names_and_can_be_saved_as_json(kind, channels, names, te
     assert MapKind.from_attributes(json.loads(json.dumps(kind.as_attributes()))) == kind
 
 
-def test_generator_json_has_the_keys_of_the_first_release():
-    assert MapKind(FaceCondition()).as_attributes() == {"palette": None, "instances": False, "edges": 15, "pose": 0}
-    assert MapKind(LabelCondition(PALETTE), InstanceCondition(), PoseCondition(1)).as_attributes() | {"palette": 1} == {
-        "palette": 1,
-        "instances": True,
-        "edges": 0,
-        "pose": 15,
-    }
+def test_generator_json_lists_absent_maps():
+    stored = {"palette": None, "instances": False, "edges": 15, "pose": 0}
+    assert MapKind.from_attributes(stored) == MapKind(FaceCondition())
+    assert MapKind(FaceCondition()).as_attributes() == stored
 
 
 def test_a_missing_face_is_held(tmp_path):

@@ -14,7 +14,7 @@ from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.images.pixels import encode_png
 from pipeline.params import yaml_file
-from pipeline.project.edit_params import put_nested
+from pipeline.project import edit_params
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.edit_results import result
 from tests.support.scene import painted, save
@@ -64,9 +64,12 @@ def test_undo_keeps_a_copy_of_what_another_program_has_saved_since(files):
         "\r\n    kind: edit\r\n    things: {}  # mine\r\n",
     ],
 )
-def test_one_setting_changes_and_the_comments_around_it_stay(source):
+def test_one_setting_changes_and_the_comments_around_it_stay(project, source):
     things = {"Zoë: 1": {"do": "colour", "colour": "#2060ff"}}
-    changed = put_nested(f"shot:\n  source:{source}  clips: 1\n", ["shot", "source"], "things", things)
+    paths.PARAMS.write_text(f"shot:\n  source:{source}  clips: 1\n")
+    with edit_params.editing() as content:
+        edit_params.put(content, ["shot", "source", "things"], things)
+    changed = paths.PARAMS.read_text()
     assert (
         yaml_file.values(changed, Path()) == {"shot": {"source": {"kind": "edit", "things": things}, "clips": 1}}
         and "# mine" in changed
@@ -123,5 +126,5 @@ def test_stored_cuts_follow_links_that_are_sorted_into_subfolders(project):
         for file, folder in zip(files, folders, strict=True):
             Path(name, folder).mkdir(parents=True, exist_ok=True)
             Path(name, folder, file.name).symlink_to(file.absolute())
-    shots = [stored_survey(vid2vid.read_video(name), 3.0, ignore_flashes=True).shots for name in ("flat", "sorted")]
+    shots = [stored_survey(vid2vid.read_video(name), 3.0).shots for name in ("flat", "sorted")]
     assert shots == [[range(8)], [range(5), range(5, 8)]]

@@ -12,7 +12,7 @@ from vid2vid_apps.shared.tracking.mask_track import MaskTrack
 
 STILL = [FILMED[0]] * LENGTH
 JITTERING = [np.roll(MASKS[0], t % 2, axis=1) for t in range(LENGTH)]
-THING = MarkedThing("square", params.Thing(do="cut_out", steady=True), {0: MASKS[0]})
+THING = MarkedThing("square", params.Thing(do="cut_out"), {0: MASKS[0]})
 
 
 def track_of(single):
@@ -38,7 +38,8 @@ def test_an_edge_stops_flickering_in_any_order_of_frames():
     np.testing.assert_array_equal(steady[0], MASKS[0])
     np.testing.assert_array_equal(mattes(STILL, JITTERING, order=[5, 6, 1, 7, 0, 4, 3, 2]), steady)
     np.testing.assert_array_equal(
-        mattes(STILL, JITTERING, thing=MarkedThing("old", params.Thing(do="cut_out"), THING.masks)), JITTERING
+        mattes(STILL, JITTERING, thing=MarkedThing("unsteady", params.Thing(do="cut_out", steady=False), THING.masks)),
+        JITTERING,
     )
 
 

@@ -14,11 +14,13 @@ WALL = cv2.resize(
 
 
 def test_camera_shake_is_found_but_a_pan_and_an_empty_wall_are_not():
-    shake, steady = cv2.getRotationMatrix2D((300, 200), 1.5, 1.01), Stabilizer(WALL)
+    nobody = np.zeros((1, 1), bool)
+    shake, steady = cv2.getRotationMatrix2D((300, 200), 1.5, 1.01), Stabilizer(WALL, nobody)
     places = np.array([[100.0, 100], [500, 300]])
-    homography = steady.find(cv2.warpAffine(WALL, shake, (640, 360)))
+    homography = steady.find_beside(cv2.warpAffine(WALL, shake, (640, 360)), nobody)
     np.testing.assert_allclose(apply_homography(places @ shake[:, :2].T + shake[:, 2], homography), places, atol=0.7)
-    assert steady.find(np.roll(WALL, 200, axis=1)) is None and steady.find(0 * WALL) is None
+    assert steady.find_beside(np.roll(WALL, 200, axis=1), nobody) is None
+    assert steady.find_beside(0 * WALL, nobody) is None
 
 
 def test_somebody_who_walks_before_a_plain_wall_is_no_camera_shake():
@@ -27,9 +29,9 @@ def test_somebody_who_walks_before_a_plain_wall_is_no_camera_shake():
         rgb[60:300, left : left + 100] = WALL[:240, :100]
         return rgb
 
-    np.testing.assert_array_equal(
-        Stabilizer(frame(200)).find(frame(240), np.array([[185.0, 40], [395, 320]])), np.eye(3)
-    )
+    people = np.zeros(WALL.shape[:2], bool)
+    people[40:320, 185:395] = True
+    np.testing.assert_array_equal(Stabilizer(frame(200), people).find_beside(frame(240), people), np.eye(3))
 
 
 def test_the_background_has_no_rest_of_somebody_who_mostly_stands_still():

@@ -82,7 +82,7 @@ def test_clips_are_cropped_to_the_face(tmp_path, monkeypatch, follow):
     frames = [np.zeros((100, 200, 3), np.uint8) for _ in range(30)]
     for t, frame in enumerate(frames):
         frame[40:60, 20 + 3 * t : 40 + 3 * t] = 250
-    seen = {t: [FaceBox(20.0 + 3 * t, 40.0, 40.0 + 3 * t, 60.0)] if t < 25 else [] for t in range(0, 30, 5)}
+    seen = {t // 5: [FaceBox(20.0 + 3 * t, 40.0, 40.0 + 3 * t, 60.0)] if t < 25 else [] for t in range(0, 30, 5)}
     monkeypatch.setattr("pipeline.vision.face_tracking.detect_faces", lambda frames, every: seen)
     video.write_mp4(tmp_path / "000.mp4", frames, "30/1", crf=10)
     (sequence,) = sequences_by_name(source(folders=["."], face_follow=follow), tmp_path).values()

@@ -161,7 +161,6 @@ def test_pages_of_a_file_with_labels_are_refused(tmp_path):
     write_pages(tmp_path / "images/0.tif", range(5))
     write(tmp_path, {"labels/0.png": ids(0)})
     (sequence,) = sequences_by_name(source(path=str(tmp_path)), tmp_path).values()
-    assert sequence.parameters["conversion"] == {"pages": 5}
     with pytest.raises(
         InputError, match=r"0\.tif: has 5 pages, but must be a single image here: save each page as a file of its own"
     ):
@@ -187,26 +186,6 @@ def test_images_of_two_cameras_are_refused(tmp_path):
     write(tmp_path, {f"images/{t}_{side}.png": grey(t) for side in ("left", "right") for t in range(3)})
     with pytest.raises(InputError, match=r"0_left\.png and images/0_right\.png: most frames have several images"):
         footage(source(labels=None), tmp_path)
-
-
-def test_only_items_with_converted_images_have_the_parameter(tmp_path):
-    """Other results of the stage stay valid."""
-    exif, clear, opaque = Image.Exif(), np.full((6, 8, 4), 99, np.uint8), np.full((6, 8, 4), 255, np.uint8)
-    exif[274] = 6
-    write(tmp_path, {"plain/0.png": grey(0), "deep/0.png": ids(300, np.uint16), "shallow/0.png": ids(200, np.uint16)})
-    write(tmp_path, {"clear/0.png": clear, "opaque/0.png": opaque, "turned/0.jpg": grey(0)})
-    Image.fromarray(grey(0)).save(tmp_path / "turned/0.jpg", exif=exif)
-    found = sequences_by_name(source(path=str(tmp_path), frames=".", labels=None), tmp_path)
-    conversions = {
-        name: sequence.parameters["conversion"]
-        for name, sequence in found.items()
-        if "conversion" in sequence.parameters
-    }
-    assert conversions == {
-        "clear": {"orientation": 1, "mode": "RGBA"},
-        "deep": {"orientation": 1, "mode": "I;16"},
-        "turned": {"orientation": 6, "mode": "RGB"},
-    }
 
 
 def test_photos_in_other_formats_are_refused_if_there_is_no_copy(tmp_path):

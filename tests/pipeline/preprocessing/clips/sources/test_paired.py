@@ -73,13 +73,13 @@ def test_without_test_frames_the_end_of_each_sequence_is_for_testing(tmp_path):
         ),
     ],
 )
-def test_sequence_with_missing_files_has_a_problem(tmp_path, missing, problem):
+def test_missing_files_are_a_problem_if_files_are_paired_by_order(tmp_path, missing, problem):
     for sequence in ("s", "t"):
         for t in range(3):
             write(tmp_path, {f"train_B/{sequence}/{t}.png": grey(t), f"train_A/{sequence}/{t}.png": ids(0)})
     for file in missing:
         (tmp_path / file).unlink()
-    found = sequences_by_name(source(), tmp_path)
+    found = sequences_by_name(source().model_copy(update={"use_numbers": False}), tmp_path)
     assert problem in found["train-s"].problem
     assert found["train-t"].problem == ""
 
@@ -117,15 +117,3 @@ def test_densepose_image_of_wrong_size_raises(tmp_path):
     (sequence,) = sequences_by_name(source(None), tmp_path).values()
     with pytest.raises(InputError, match=r"0\.png: is 8x5, but the frame is 8x6"):
         list(open_sequence(sequence, tmp_path).frames)
-
-
-def test_only_items_with_poses_in_fractions_have_a_parameter(tmp_path):
-    """Other results of the stage stay valid, also if nobody is in the frames."""
-    people = np.zeros((1, 137, 3), np.float32)
-    people[0, :5] = 0.25, 0.5, 1
-    for name, found in {"pixels": 8 * people, "fractions": people, "empty": people[:0]}.items():
-        write(tmp_path, {f"train_img/{name}/0.png": grey(0), f"train_openpose/{name}/0.json": ""})
-        write_openpose(tmp_path / f"train_openpose/{name}/0.json", found)
-    found = sequences_by_name(source(None).model_copy(update={"path": str(tmp_path)}), tmp_path)
-    conversions = {name: sequence.parameters.get("conversion") for name, sequence in found.items()}
-    assert conversions == {"train-empty": None, "train-fractions": {"keypoints": 0}, "train-pixels": None}

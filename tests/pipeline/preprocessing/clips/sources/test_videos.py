@@ -114,21 +114,6 @@ def test_wrong_times_do_not_fill_the_memory(tmp_path):
         next(video.frames(tmp_path / "a.mkv"))
 
 
-def test_items_change_only_for_videos_that_the_first_release_showed_wrongly(tmp_path):
-    encode(tmp_path / "sd.mp4", numbered(1))
-    encode(tmp_path / "hd.mp4", numbered(1, 720, 64))
-    encode(tmp_path / "grey hd.mkv", numbered(1, 720, 64), "ffv1", "gray")
-    found = find_sequences(source(path=str(tmp_path)), ["hd.mp4", "sd.mp4", "grey hd.mkv"])
-    alone = find_sequences(source(path=str(tmp_path / "hd.mp4")), ["hd.mp4"])
-    common = {"test_frames": 0, "frames_per_second": None, "scene_threshold": None}
-    assert [one.parameters for one in (*found, *alone)] == [
-        {**common, "conversion": {"colours": "BT.709"}},
-        common,
-        common,
-        found[0].parameters,
-    ]
-
-
 @pytest.mark.parametrize(
     ("rate", "frames"), [(15.0, list(range(0, 30, 2))), (20.0, [n for n in range(30) if n % 3 != 2]), (1.0, [0])]
 )
@@ -225,16 +210,16 @@ def test_cuts_in_videos(tmp_path):
     assert footage(source(scene_threshold=3.0, frames_per_second=15.0), tmp_path)["a"].shots == (12,)
 
 
-@pytest.mark.parametrize("accurate", [False, True])
-def test_only_the_setting_accurate_colours_changes_frames_and_keys(tmp_path, accurate):
+@pytest.mark.parametrize("retired", [{}, {"reading": 0, "accurate_colours": False}])
+def test_colours_are_accurate_and_only_true_flags_are_in_the_key(tmp_path, retired):
     encode(tmp_path / "a.mp4", numbered(20))
-    (sequence,) = find_sequences(source(path=str(tmp_path), accurate_colours=accurate), ["a.mp4"])
-    assert sequence.parameters.keys() - {"test_frames", "frames_per_second", "scene_threshold"} == (
-        {"accurate_colours"} if accurate else set()
-    )
+    (sequence,) = find_sequences(source(path=str(tmp_path), **retired), ["a.mp4"])
+    common = {"test_frames": 0, "frames_per_second": None, "scene_threshold": None}
+    assert sequence.parameters == common | {"cut_at_gaps": True}
+    assert find_sequences(source(path=str(tmp_path), cut_at_gaps=False), ["a.mp4"])[0].parameters == common
     read = [frame.rgb for frame in open_sequence(sequence, tmp_path).frames]
-    assert np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=accurate)))
-    assert not np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=not accurate)))
+    assert np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=True)))
+    assert not np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=False)))
 
 
 @pytest.mark.parametrize("rate", [None, 20.0])
@@ -244,7 +229,6 @@ def test_chosen_frames_of_a_range_are_those_of_the_whole_video(tmp_path, rate):
     parameters = {
         "frames_per_second": rate,
         "scene_threshold": None,
-        "accurate_colours": True,
         "frame_range": [10, 120],
     }
     footage, chosen = (

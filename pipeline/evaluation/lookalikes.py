@@ -4,7 +4,8 @@ Also finds test clips that repeat the training clips of their own video, as in a
 """
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from itertools import compress
 
 import numpy as np
 from jaxtyping import Float32, UInt8
@@ -29,6 +30,10 @@ CANDIDATES = 16
 REPLAY = 0.25
 """From a fixed camera, all frames look alike. So a training frame only repeats a test frame if it is much nearer
 to it than the other frames of the test clip are. This is the largest ratio of their squared distances."""
+ROUNDING = 1e-5
+"""Of a correlation in float32."""
+STEP, MATCHES = 3, 3
+"""`find_repeated` takes every third training frame, and needs three that match, or fewer in very short clips."""
 
 
 def find_originals(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, "n side side"]]) -> dict[str, Row]:
@@ -87,6 +92,31 @@ def find_replays(clips: Sequence[Row], thumbnails: Sequence[UInt8[np.ndarray, "n
                 originals = [clips[number] for number in owners[correlations.argmax(axis=1)[is_replay]]]
                 replays |= {clip["clip"]: clips[test] for clip in originals} | {clips[test]["clip"]: originals[0]}
     return replays
+
+
+def find_repeated(tests: Mapping[str, np.ndarray], training: Mapping[str, np.ndarray]) -> dict[str, str]:
+    """Returns a training clip for each test clip that repeats its motion. Takes the thumbnails of each clip.
+
+    A match must be much nearer to a test frame than the frames STEP before and after that are.
+    So other footage of a fixed camera is no copy, and neither is footage in which nothing moves.
+    """
+    frames, limits = [], []
+    for thumbnails in tests.values():
+        details, has_contrast = _details(thumbnails)
+        frames.append(own := details.reshape(len(details), -1))
+        gap = min(STEP, len(own) // 2)
+        neighbours = np.pad((own[gap:] * own[: len(own) - gap]).sum(axis=1), gap)
+        nearest = np.maximum(neighbours[: len(own)], neighbours[gap:])
+        limits.append(np.maximum(SAME, 1 - REPLAY * (1 - nearest)) + np.where(has_contrast, ROUNDING, np.inf))
+    all_frames, limit = np.concatenate(frames), np.concatenate(limits)
+    lengths = np.array([*map(len, frames)])
+    repeated: dict[str, str] = {}
+    for name, thumbnails in training.items():
+        is_match = _details(thumbnails)[0].reshape(len(thumbnails), -1) @ all_frames.T > limit
+        counts = np.logical_or.reduceat(is_match, lengths.cumsum() - lengths, axis=1).sum(axis=0)
+        needed = np.clip(lengths // STEP, 1, min(MATCHES, len(thumbnails)))
+        repeated |= dict.fromkeys(compress(tests, counts >= needed), name)
+    return repeated
 
 
 def _details(thumbnails: UInt8[np.ndarray, "n side side"]) -> tuple[Float32[np.ndarray, "n side side"], np.ndarray]:

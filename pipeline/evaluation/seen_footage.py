@@ -1,0 +1,135 @@
+"""Finds the test clips that a model was trained on, and says what kind of test the others are."""
+
+from base64 import b64decode, b64encode
+from collections.abc import Iterable, Mapping
+from fractions import Fraction
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+import cv2
+import numpy as np
+import pandas as pd
+
+from pipeline import paths
+from pipeline.context import ForClips
+from pipeline.evaluation import lookalikes
+from pipeline.evaluation.real_clips import RealClip
+from pipeline.inference import provenance
+from pipeline.inference.provenance import Spans
+from pipeline.io import arrays, manifest
+from pipeline.io.images.pixels import resized
+from pipeline.io.split_table import read_index
+from pipeline.params.metrics import TRAINING_FOOTAGE
+from pipeline.preprocessing.clips.filters import standing_still
+
+SIDE = 24
+"""Of a grey thumbnail, in pixels."""
+HASH_DIGITS = 16
+SHARED_IMAGES = 5
+"""A copy shares at least this many image files. Unrelated videos may share a black frame."""
+
+SplitFacts = Mapping[str, Any]
+"""What only the source knows: see `split_facts` in engine/checks/split_leaks.py."""
+
+
+def training_files(clips: Path, dataset: Path) -> Spans:
+    """Returns the parts of the raw files that the training clips show."""
+    names = read_index(dataset, "train").get("clip", ())
+    files = (clips / name / "frames.zip" for name in names)  # an edit may store no frames
+    return provenance.join_spans(_spans(arrays.reading(file).attributes) for file in files if file.is_file())
+
+
+def fair_test(
+    test: list[RealClip], clips: Path, dataset: Path, train: Path | None, facts: SplitFacts | None, for_clips: ForClips
+) -> tuple[list[RealClip], dict[str, Any]]:
+    """Returns the clips to score, and `footage` and `left_out` for metrics.json.
+
+    Clips that were trained on are scored only if there are no others. The record in `train` knows the initial weights.
+    """
+    groups, unusable = (facts["groups"], facts["unusable"]) if facts else ({}, [])
+    initial = provenance.read(paths.networks(train)).get("initial_files", {}) if train else {}
+    known = {"a training file": training_files(clips, dataset), "a training file of the initial weights": initial}
+    training, rows = read_index(dataset, "train"), {row["clip"]: row for row in manifest.clips(clips, "test")}
+    seen = {name: f"repeats the training clip {of}" for name, of in _copies(test, clips, training, for_clips).items()}
+    familiar = set[str]()  # sequences of which other frames were trained on
+    for clip in test:
+        attributes = clip.frames.attributes
+        for what, spans in known.items():
+            if _overlap(_spans(attributes), spans):
+                seen[clip.name] = f"is from {what}"
+            if _overlap(dict.fromkeys(_hashes(attributes), (0, np.inf)), spans):
+                familiar.add(rows[clip.name]["sequence"])
+    familiar |= {rows[name]["sequence"] for name in seen}
+    own = set(training["sequence"])
+    known_groups = {groups.get(sequence) for sequence in own | familiar}
+
+    def kind(clip: RealClip) -> str:
+        sequence, attributes = rows[clip.name]["sequence"], clip.frames.attributes
+        if clip.name in seen:
+            return TRAINING_FOOTAGE
+        if sequence in own | familiar:
+            return f"{'later' if sequence in own else 'other'} frames of the training videos"
+        if attributes.get("simulated_motion"):
+            return "other still images"
+        if sequence in groups:
+            return "other videos of the training groups" if groups[sequence] in known_groups else "other groups"
+        return "other rendered streets" if attributes.get("source_kind") == "sample_street" else "other videos"
+
+    scored = [clip for clip in test if clip.name not in seen] or test
+    names = {clip.name for clip in scored}
+    footage = " and ".join(sorted(set(map(kind, scored))))
+    if names <= {row["clip"] for row in standing_still(manifest.clips(clips))}:
+        footage += " (with hardly any motion)"
+    reasons = _reasons(clips, dataset, unusable, rows) | seen
+    left_out = {name: reason for name, reason in reasons.items() if name not in names}
+    return scored, {"footage": footage} | ({"left_out": left_out} if left_out else {})
+
+
+def _reasons(clips: Path, dataset: Path, unusable: list[str], test_clips: Iterable[str]) -> dict[str, str]:
+    """Returns why earlier stages have left out test footage, by its name."""
+    rows = (row for row in manifest.read_left_out(clips) if row["split"] == "test" or row["clip"] in unusable)
+    reasons = {row["clip"]: row["reason"] for row in rows if not row["reason"].endswith(manifest.TRANSITION)}
+    excluded = sorted(set(test_clips) - set(read_index(dataset, "test")["clip"]))
+    return reasons | dict.fromkeys(excluded, "is in dataset.exclude, or shows nobody for too long")
+
+
+def _hashes(attributes: Mapping[str, Any]) -> list[str]:
+    """Returns the hashes of the raw files of a clip's sequence. Rendered footage has none."""
+    return [sha256[:HASH_DIGITS] for sha256 in attributes.get("inputs", {}).get("files", ())]
+
+
+def _spans(attributes: Mapping[str, Any]) -> Spans:
+    """Returns the parts of the raw files that a clip shows."""
+    if not (hashes := _hashes(attributes)):
+        return {}
+    start, stop = attributes["first_frame"], attributes["first_frame"] + attributes["num_frames"]
+    if len(hashes) > 1:
+        return dict.fromkeys(hashes[start:stop], (0, 1))
+    rate = Fraction(attributes["frames_per_second"])
+    return {hashes[0]: (round(float(start / rate), 3), round(float(stop / rate), 3))}
+
+
+def _overlap(spans: Spans, known: Spans) -> bool:
+    pairs = ((spans[file], known[file]) for file in spans if file in known)
+    shared = sum(own[0] < other[1] and other[0] < own[1] for own, other in pairs)
+    return shared >= max(1, min(len(spans), SHARED_IMAGES))
+
+
+def _copies(test: list[RealClip], clips: Path, training: pd.DataFrame, for_clips: ForClips) -> dict[str, str]:
+    """Returns a training clip for each test clip that repeats one, also if it was scaled or encoded again."""
+    calls = {clip.name: partial(_thumbnails, clip.folder, clip.times) for clip in test}
+    for row in training.to_dict("records"):
+        times = range(row["start"], row["start"] + row["num_frames"], lookalikes.STEP)
+        calls[row["clip"]] = partial(_thumbnails, clips / row["clip"], times)
+    pixels = int((training["num_frames"] * training["width"] * training["height"]).sum()) // lookalikes.STEP
+    decoded = (np.frombuffer(b64decode(text), np.uint8) for text in for_clips("finding copies", calls, pixels))
+    thumbnails = {name: levels.reshape(-1, SIDE, SIDE) for name, levels in zip(calls, decoded, strict=True)}
+    return lookalikes.find_repeated({clip.name: thumbnails.pop(clip.name) for clip in test}, thumbnails)
+
+
+def _thumbnails(clip: Path, times: range) -> str:
+    """Returns text, because the results of subjobs are JSON."""
+    rgb = arrays.reading(clip / "frames.zip")["rgb"]
+    thumbnails = [resized(cv2.cvtColor(rgb[t], cv2.COLOR_RGB2GRAY), (SIDE, SIDE)) for t in times]
+    return b64encode(np.stack(thumbnails).tobytes()).decode()

@@ -1,4 +1,0 @@
-"""Code that only the projects of older releases need.
-
-Compatibility code that needs a layer above weights/ stays in its own package, where a comment names the release.
-"""

@@ -1,0 +1,206 @@
+"""Entries that a person types into params.yaml."""
+
+import errno
+import os
+import subprocess
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from pipeline import paths
+from pipeline.__main__ import main
+from pipeline.io import video
+from pipeline.io.images.pixels import encode_png
+from pipeline.params import yaml_file
+from pipeline.params.file import load
+from pipeline.preprocessing.clips.planning import plan_clips
+from pipeline.preprocessing.clips.sources import Footage
+from pipeline.project import create, stage_files, typed_entries
+from pipeline.runtime.progress import notice
+from tests.conftest import IN_PROCESS, change_params
+from tests.support.new_project import new, splits
+from tests.support.raw_videos import CLIPS, write_video
+
+EXAMPLE = """\
+  x:
+    source: {kind: videos, path: raw}
+    clips: {width: 128, height: 64, frames: 20}
+    edges: {backend: canny}
+"""
+
+
+@pytest.fixture(autouse=True)
+def created(project, monkeypatch):
+    monkeypatch.setattr("pipeline.project.machine.count_gpus", lambda: 0)
+    for name, value in IN_PROCESS.items():
+        monkeypatch.setenv(f"V2V_MACHINE_{name.upper()}", "null" if value is None else str(value))
+    create.create_if_missing()
+    notice.cache_clear()
+
+
+def type_entries(text: str) -> None:
+    paths.PARAMS.write_text(paths.PARAMS.read_text().replace("datasets: {}\n", f"datasets:\n{text}"))
+
+
+def add_videos(*names: str, frames: int = 50) -> None:
+    for number, name in enumerate(names):
+        Path("raw", name).parent.mkdir(parents=True, exist_ok=True)
+        write_video(Path(f"raw/{name}.mp4"), frames + number)
+
+
+def refusal(capsys, *arguments: str) -> str:
+    with pytest.raises(SystemExit) as stopped:
+        main([*arguments])
+    assert stopped.value.code
+    return f"{stopped.value.code}{capsys.readouterr().err}"
+
+
+def output(*command: str) -> str:
+    return subprocess.run(command, check=True, capture_output=True, text=True).stdout
+
+
+@pytest.mark.slow
+def test_the_example_runs_and_dvc_works_afterwards():
+    add_videos("a")
+    type_entries(f"{EXAMPLE}\n  # not finished\n  other:\n    source: {{kind: frames}}\n    pose:\n")
+    before = paths.PARAMS.read_text(), paths.DVC_YAML.read_text(), output("git", "status", "--short")
+    main(["run", "x", "--dry"])
+    assert before == (paths.PARAMS.read_text(), paths.DVC_YAML.read_text(), output("git", "status", "--short"))
+
+    main(["run", "x", "--stage", "dataset"])
+    assert [line.split(",")[1] for line in paths.clip_list("x").read_text().splitlines()[1:]] == ["train", "test"]
+    assert (
+        EXAMPLE.replace("raw}", "raw, test_frames: end}") in paths.PARAMS.read_text()
+        and "\n  # not finished\n  other:" in paths.PARAMS.read_text()
+    )
+    assert "x" in yaml_file.read(paths.DVC_YAML)["artifacts"] and "raw" not in output("git", "status", "--short")
+    change_params(paths.PARAMS, {"datasets": {"x": {"edges": {"smooth": 2.0}}}})
+    status = output("dvc", "status", "clips@x", "edges@x")
+    assert "datasets.x.edges" in status and "clips@x" not in status
+
+
+@pytest.mark.slow
+def test_an_edit_needs_only_its_footage_and_keyframes():
+    add_videos("a", frames=4)
+    Path("keys").mkdir()
+    Path("keys/frame_0000.png").write_bytes(encode_png(255 - next(video.frames(Path("raw/a.mp4"), None))))
+    type_entries("  x:\n    source: {kind: edit, path: raw/a.mp4, keys: keys, carry: look}\n    train: {steps: 1}\n")
+    main(["run", "x", "--stage", "train"])
+    assert paths.manifest(paths.stage("x", "train")).is_file()
+
+
+@pytest.mark.parametrize("kind", ["videos", "frames", "paired", "faceforensics", "cityscapes", "apolloscape"])
+def test_an_entry_gets_optical_flow_and_the_maps_that_it_names(kind):
+    type_entries(f"  x:\n    source: {{kind: {kind}, path: raw}}\n    edges: {{backend: canny}}\n    pose:\n")
+    entry = load(paths.PARAMS).entry("x")
+    assert entry.optical_flow.backend and entry.segmentation.weights_from == "x"
+    assert not (entry.segmentation.backend or entry.instances.backend or entry.pose.backend)
+    assert (entry.segmentation_model.label_every == 1) == (kind == "cityscapes")
+
+
+def test_completed_entries_keep_their_meaning_and_their_anchors(capsys):
+    type_entries(
+        "  a: &a\n    source: {kind: sample_street}\n    segmentation: {votes: 2}\n    instances:\n"
+        "  b:\n    <<: *a\n    clips: {frames: 20}\n"
+        "  c: &c {source: {kind: sample_street}, segmentation: {}}\n  e: *c\n  d:\n"
+    )
+    before = [load(paths.PARAMS).entry(name) for name in "abce"]
+    assert "datasets.d.source is missing" in refusal(capsys, "check", "d")
+    assert [load(paths.PARAMS).entry(name) for name in "abce"] == before and not load(paths.PARAMS).incomplete()
+    assert "<<: *a" in paths.PARAMS.read_text()
+
+
+def test_check_lists_all_problems_at_once(capsys):
+    type_entries(
+        "  x:\n    source: {kind: videos, path: nowhere, test_frame: 3}\n    clips: {width: a, hieght: 3}\n"
+        "    instances: {}\n    edges: {backend: canny}\n    train: {initial_weights: gone.safetensors, steps: -1}\n"
+    )
+    message = refusal(capsys, "check", "x")
+    for problem in ("test_frame:", "width is", "hieght:", "steps is", "needs label maps", "in nowhere", "gone.safet"):
+        assert message.count(problem) == 1
+
+
+@pytest.mark.parametrize(
+    "expected",
+    [
+        {"a": "both", "b": "both"},
+        {"a": "train", "test/b": "test"},
+        {"train/a": "train", "val/b": "test"},
+        {"train/a": "train", "val/b": None, "test/c": "test"},
+        {"test/a": "both"},
+    ],
+)
+def test_folders_decide_the_split(expected):
+    add_videos(*expected, frames=3)
+    type_entries(EXAMPLE)
+    assert splits() == {name.replace("/", "-"): split for name, split in expected.items() if split}
+
+
+def test_one_of_four_groups_is_held_out_for_good():
+    add_videos(*(f"{person}/{take}" for person in "abcd" for take in "12"), frames=20)
+    type_entries(EXAMPLE)
+    typed_entries.register("x")
+    before = splits()
+    tested = [name for name, split in before.items() if split != "train"]
+    assert [before[name] for name in tested] == ["test", "test"] and tested[0][0] == tested[1][0]
+    add_videos(*(f"{person}/1" for person in "efghij"), frames=2)
+    typed_entries.register("x")
+    assert splits() == before | {f"{person}-1": "train" for person in "efghij"}
+
+
+def test_a_later_test_video_leaves_the_training_frames_as_they_are():
+    add_videos("a")
+    type_entries(EXAMPLE)
+    typed_entries.register("x")
+    add_videos("test/b", frames=3)
+    assert splits() == {"a": "both", "test-b": "test"}
+
+
+@pytest.mark.parametrize(("folders", "expected"), [(["train"], ["both"]), (["train", "test"], ["train", "test"])])
+def test_pairs_are_tested_at_their_end_unless_they_have_test_folders(folders, expected):
+    for folder in folders:
+        Path(f"raw/{folder}_B/s").mkdir(parents=True)
+        Path(f"raw/{folder}_B/s/0.png").write_bytes(encode_png(np.zeros((16, 16, 3), np.uint8)))
+    type_entries(EXAMPLE.replace("videos", "paired"))
+    assert [*splits().values()] == expected
+
+
+@pytest.mark.parametrize(
+    ("frames", "cuts", "tested"),
+    [
+        (200, (), [range(160, 200)]),
+        (5000, (), [range(4850, 5000)]),
+        (50, (), [range(30, 50)]),
+        (35, (), [range(20, 35)]),
+        (25, (), []),
+        (100, (90,), [range(70, 90)]),
+    ],
+)
+def test_the_end_of_a_video_is_a_fifth_and_has_room_for_a_clip(frames, cuts, tested):
+    clips = CLIPS.model_copy(update={"frames": 20})
+    planned = plan_clips(Footage(iter(()), frames, "25/1", shots=cuts), "end", clips, "a")
+    assert [clip for split, clip in planned if split == "test"] == tested and planned[0] == ("train", range(20))
+
+
+@pytest.mark.slow
+def test_a_later_folder_test_is_not_trained_on(monkeypatch):
+    monkeypatch.setattr("pipeline.engine.checks.preflight.check", lambda *_: None)  # it would download weights
+    add_videos("a")
+    new("--task edges --quick")
+    add_videos("test/b", frames=30)
+    assert splits() == {"a": "both", "test-b": "test"}
+
+
+def test_a_second_stage_is_refused(capsys):
+    assert "--stage: name only the last stage" in refusal(capsys, "run", "x", "--stage", "pose", "--stage", "edges")
+
+
+def test_a_full_disk_adds_a_dataset_to_both_files_or_to_none(monkeypatch, capsys):
+    def full(*_: object) -> None:
+        raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC))
+
+    before = paths.PARAMS.read_text(), paths.DVC_YAML.read_text()
+    monkeypatch.setattr(stage_files, "_dump", full)
+    assert "No space left" in refusal(capsys, "new", "--like", "smoke", "--name", "x")
+    assert before == (paths.PARAMS.read_text(), paths.DVC_YAML.read_text())
