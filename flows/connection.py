@@ -1,48 +1,61 @@
-"""A client for a Prefect server that gives up quickly, and one-line messages for its errors."""
+"""Checks the Prefect server, keeps it from holding a process up, and has one-line messages for its errors."""
 
 import os
-from collections.abc import Iterator
-from contextlib import contextmanager
+import sys
+from functools import cache
 from typing import Any
 
 import httpx
-from prefect.client.orchestration import SyncPrefectClient, get_client
-from prefect.settings import temporary_settings
+from prefect import get_client
+from prefect.events.worker import EventsWorker
+from prefect.logging.handlers import APILogWorker
+from prefect.settings import get_current_settings, temporary_settings
 
 from flows import environment, own_server
 from pipeline.errors import one_line
 
-IMPATIENT = {"client.max_retries": 1, "api.request_timeout": 10.0, "client.server_version_check_enabled": False}
+IMPATIENT: dict[Any, Any] = {
+    "client.max_retries": 0,
+    "api.request_timeout": 5.0,
+    "client.server_version_check_enabled": False,
+}
 """With Prefect's defaults, a request to a server that has stopped takes minutes."""
+FLUSH_SECONDS = 10.0
+"""At exit, a server that answers has this long for the last logs and events."""
 
 
-@contextmanager
-def client(url: str) -> Iterator[SyncPrefectClient]:
-    """Yields a client for `url`, with the password, the key and the certificates of Prefect's settings."""
-    overrides: dict[Any, Any] = {"api.url": url, **IMPATIENT}
-    hooks = {"request": [_require_own_server]} if url == os.environ.get(environment.OWN_API_URL) else {}
-    with temporary_settings(overrides), get_client({"event_hooks": hooks}, sync_client=True) as connected:
-        yield connected
+@cache
+def guard() -> None:
+    """Prepares this process for a server that stops."""
+    sys.addaudithook(_require_own_server)  # Prefect opens connections in several threads, each with its own client
+    problem_at_exit = cache(check)
+    worker: Any
+    for worker in (APILogWorker, EventsWorker):  # they would try each unsent item for seconds, without a limit
+        worker._at_exit = lambda self: self.drain_all(timeout=0 if problem_at_exit() else FLUSH_SECONDS)
 
 
-def _require_own_server(request: httpx.Request) -> None:
-    """Holds a request back if the project's server has stopped during the run. Anybody may have its port now."""
-    if own_server.variables().get(environment.API_URL) != os.environ[environment.OWN_API_URL]:
-        raise httpx.ConnectError("the server has stopped", request=request)
+def _require_own_server(event: str, arguments: tuple[Any, ...]) -> None:
+    """Refuses a connection if the project's server has stopped during the run. Anybody may have its port now."""
+    if event == "socket.connect" and (url := os.environ.get(environment.OWN_API_URL)):
+        is_to_server = arguments[1][:2] == (httpx.URL(url).host, httpx.URL(url).port)
+        if is_to_server and own_server.variables().get(environment.API_URL) != url:
+            raise ConnectionRefusedError("the server has stopped")
 
 
-def check(url: str) -> str:
-    """Returns why the server cannot be used, or an empty string."""
+def check() -> str:
+    """Returns why the server of Prefect's settings cannot be used, or an empty string."""
+    guard()
     try:
-        with client(url) as connected:
-            connected.read_flows(limit=1)
+        with temporary_settings(IMPATIENT), get_client(sync_client=True) as client:
+            client.read_flows(limit=1)
     except Exception as error:
-        return describe_error(url, error)
+        return describe_error(error)
     return ""
 
 
-def describe_error(url: str, error: BaseException) -> str:
+def describe_error(error: BaseException) -> str:
     """Returns the message for the error of a request."""
+    url = get_current_settings().api.url or ""
     if isinstance(error, httpx.TransportError):
         return f"no Prefect server answers at {url}" + (f" ({one_line(error)})" if "SSL" in str(error) else "")
     if not isinstance(error, httpx.HTTPStatusError):
@@ -54,19 +67,6 @@ def describe_error(url: str, error: BaseException) -> str:
         )
     hint = "" if "/api" in url else " (its address must end in /api)"
     return f"the Prefect server at {url} answers with the status {error.response.status_code}{hint}"
-
-
-def is_busy(error: BaseException, attempt: int) -> bool:
-    """Returns whether the server is only busy, so that the request should be repeated at once.
-
-    A server with SQLite answers 503 while another request writes. So does a proxy whose server is gone, but without
-    Prefect's message. That counts only at the first attempt. Prefect Cloud answers 429 at its rate limit.
-    """
-    if isinstance(error, httpx.HTTPStatusError) and error.response.status_code == httpx.codes.TOO_MANY_REQUESTS:
-        return True
-    if isinstance(error, httpx.HTTPStatusError) and error.response.status_code == httpx.codes.SERVICE_UNAVAILABLE:
-        return attempt == 0 or "exception_message" in error.response.text
-    return isinstance(error, httpx.ReadTimeout)
 
 
 def is_temporary(error: BaseException) -> bool:

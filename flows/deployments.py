@@ -4,39 +4,35 @@ import logging
 import os
 import select
 import signal
-import time
-from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from collections.abc import Callable
+from concurrent.futures import Future
+from contextlib import ExitStack
+from functools import partial
 from itertools import zip_longest
 from pathlib import Path
 from threading import Thread
 from typing import Any, ParamSpec
-from uuid import UUID
 
 from prefect import Flow, State, flow
-from prefect.exceptions import CancelledRun, FailedRun, TerminationSignal
+from prefect.artifacts import create_table_artifact
+from prefect.exceptions import CancelledRun, FailedRun
 from prefect.runtime import flow_run
-from prefect.states import Cancelled, Completed, Failed
+from prefect.states import Completed, Failed
 
-from flows import driver, environment, recomputing, run_queue, stage_flow, stage_locks
-from flows.artifacts import Artifacts
+from flows import artifacts, driver, recomputing, run_queue, stage_locks, tasks
 from flows.logged_run import DRY_RUN, SUPERSEDED, TRIAL, logged
-from flows.run_display import RunDisplay
-from flows.scheduler import Scheduler, StageEnding
+from flows.reporter import Reporter
+from flows.scheduler import Scheduler
 from pipeline import paths
-from pipeline.engine import final_messages
-from pipeline.engine.stages import STAGES
-from pipeline.engine.targets import Target, all_up_to, with_upstream
-from pipeline.errors import InputError, Interrupted, with_unit
-from pipeline.io.manifest import Row
+from pipeline.engine.targets import Target, all_up_to
+from pipeline.errors import InputError, with_unit
 from pipeline.params.file import load
-from pipeline.runtime import log, subprocesses
+from pipeline.runtime import log
 
 P = ParamSpec("P")
 
 OUTAGE_SECONDS = 24 * 3600.0
-"""How long a run that has ended waits for its server to come back."""
-CANCELLED = "Cancelled, or interrupted by SIGTERM; finished work is kept"
+"""How long a run that has ended waits for its server, which must record the end."""
 PARAMETERS = """
 
     Args:
@@ -116,26 +112,25 @@ def run_up_to(
     stages: list[str], dataset: str, path: str | None = None, trial: bool = False, **options: Any
 ) -> State[Any]:
     """Runs these stages and all that they depend on. `options` are the other parameters of a flow."""
-    display = RunDisplay(flow_run.name, environment.api_urls()[0], UUID(flow_run.id) if flow_run.id else None)
-    if display.flow_run:
-        display.start()
-        for descriptor in (1, 2):  # stdout and stderr
-            Thread(target=_discard_output_once_closed, args=[descriptor], daemon=True).start()
-    try:
-        with logged(dataset, f"the flow run {flow_run.name} of Prefect, {flow_run.id}") as ending:
-            try:
-                targets = [Target(stage, dataset) for stage in stages]
-                state = _run(targets, Path(path) if path else None, display, trial=trial, **options)
-            except (TerminationSignal, Interrupted):
-                state = Cancelled(message=CANCELLED)
-            except InputError as error:
-                log.error(error)
-                state = Failed(message=str(error))
-            ending.result = "Succeeded" if state.name in ("Completed", DRY_RUN, TRIAL) else str(state.name)
-    finally:
-        if display.flow_run:
-            display.finish()
-            _wait_for_server(display)
+    reporter, targets = Reporter(), [Target(stage, dataset) for stage in stages]
+
+    def cancel(number: int, _frame: object) -> None:
+        """Replaces Prefect's handler, which would let waiting stages start. Only the first signal counts."""
+        reporter.is_cancelled = True
+        signal.signal(number, lambda *_: None)
+        raise SystemExit(128 + number)
+
+    signal.signal(signal.SIGTERM, cancel)
+    for descriptor in (1, 2):  # stdout and stderr
+        Thread(target=_discard_output_once_closed, args=[descriptor], daemon=True).start()
+    command = f"the flow run {flow_run.name} of Prefect, {flow_run.id}"
+    with reporter.reporting(OUTAGE_SECONDS), logged(dataset, command) as ending:
+        try:
+            state = _run(targets, Path(path) if path else None, reporter, trial=trial, **options)
+        except (InputError, KeyboardInterrupt, SystemExit) as error:
+            state = tasks.state_of_error(error)
+            log.write(logging.ERROR if state.is_failed() else logging.INFO, state.message, "stderr")
+        ending.result = "Succeeded" if state.name in ("Completed", DRY_RUN, TRIAL) else str(state.name)
     return state
 
 
@@ -148,18 +143,10 @@ def _discard_output_once_closed(descriptor: int) -> None:
         os.dup2(os.open(os.devnull, os.O_WRONLY), descriptor)
 
 
-def _wait_for_server(display: RunDisplay) -> None:
-    """Waits until all updates are sent, unless SIGTERM ends the run. Prefect needs its server to record the end."""
-    deadline = time.monotonic() + OUTAGE_SECONDS
-    for shown in (*display.children.values(), display):
-        while not shown.wait_until_sent(1) and not display.cancelled.is_set() and time.monotonic() < deadline:
-            continue
-
-
 def _run(
     targets: list[Target],
     path: Path | None,
-    display: RunDisplay,
+    reporter: Reporter,
     *,
     trial: bool,
     sync: bool = False,
@@ -174,102 +161,61 @@ def _run(
             targets, recomputing.with_request(recompute, targets), allow_training=allow_training
         )
         return Completed(name=DRY_RUN, message=f"{with_unit(count, 'stage')} would run")
-    on_sigterm = signal.signal(signal.SIGTERM, lambda *_: display.cancelled.set())
-    with run_queue.taking_turn(dataset, f"{flow_run.flow_name}/{dataset}", display):
-        signal.signal(signal.SIGTERM, on_sigterm)
-        subprocesses.terminate_when(display.cancelled.is_set)
+    with run_queue.taking_turn(dataset, f"{flow_run.flow_name}/{dataset}", str(flow_run.id), reporter.show_waiting):
         driver.check_options(dataset, path, recompute, dry=False, trial=trial, sync=sync)
         if not sync:  # the pull may bring the dataset
             driver.add_missing(dataset, path)
         if trial:
-            return _rehearse([target.stage for target in targets], dataset, display)
+            return _rehearse([target.stage for target in targets], dataset, reporter)
         if recompute:
             scheduled = flow_run.scheduled_start_time  # the same in all attempts, so that a retry resumes the stages
             if flow_run.run_count <= 1 or not recomputing.is_saved(recompute, dataset, scheduled):
                 recomputing.save_request(recompute, targets, allow_training=allow_training, time=scheduled)
-        return (_run_synced if sync else _run_stages)(targets, display, allow_training=allow_training)
+        return (_run_synced if sync else _run_stages)(targets, reporter, [], allow_training=allow_training)
 
 
-def _run_synced(targets: list[Target], display: RunDisplay, *, allow_training: bool) -> State[Any]:
+def _run_synced(targets: list[Target], reporter: Reporter, last: list[Any], *, allow_training: bool) -> State[Any]:
     from flows.sync.synced_run import synced  # it imports DVC
 
-    on_sigterm = signal.getsignal(signal.SIGTERM)
-    dataset = targets[0].dataset
-    with ExitStack() as syncing:
-        with _showing_transfer("pull", dataset, display):
-            run = syncing.enter_context(synced(targets))
-        state = _run_stages(targets, display, allow_training=allow_training)
-        if state.is_failed():
-            run.result = "failed"
-        if not state.is_completed():
-            return state
-        run.result = "succeeded"
-        signal.signal(signal.SIGTERM, on_sigterm)  # so that the push can be cancelled
-        with _showing_transfer("push", dataset, display):
-            syncing.close()  # `synced` pushes on exit
+    def transfer(name: str, work: Callable[[], None]) -> None:
+        target, outcome = Target(name, targets[0].dataset), Future[None]()
+        task = tasks.stage.with_options(name=str(target))
+        last[:] = [task(target, partial(tasks.capturing_errors, work, outcome), wait_for=last, return_state=True)]
+        outcome.result()
+
+    with synced(targets, transfer) as run:
+        state = _run_stages(targets, reporter, last, allow_training=allow_training)
+        run.result = "succeeded" if state.is_completed() else "failed"
+    if state.is_failed():
+        return state
     return Completed(name=SUPERSEDED if run.is_superseded else "Completed", message=f"{state.message}. {run.outcome}")
 
 
-@contextmanager
-def _showing_transfer(name: str, dataset: str, display: RunDisplay) -> Iterator[None]:
-    """Shows the pull or the push as a subflow, like a stage without clips."""
-    if not display.flow_run:
-        yield
-        return
-    with stage_flow.open_display(Target(name, dataset), environment.api_urls()[0], display, None) as transfer:
-        subprocesses.terminate_when(transfer.cancelled.is_set)
-        yield
-
-
-def _run_stages(targets: list[Target], display: RunDisplay, *, allow_training: bool) -> State[Any]:
+def _run_stages(targets: list[Target], reporter: Reporter, last: list[Any], *, allow_training: bool) -> State[Any]:
+    """`last` has the tasks that the stages follow. It gets those that a push must follow."""
     with stage_locks.using_workspace():
-        prepared = driver.prepare(targets, allow_training=allow_training)
-        pull = Target("pull", targets[0].dataset)
-        for target in (step.target for step in prepared.steps):
-            display.upstream[target] = {pull, *with_upstream([target], prepared.all_params)} - {target}
-        scheduler = Scheduler(prepared, environment.api_urls()[0], display)
-        # SIGTERM cancels the stages, so that a training saves its state. Prefect's handler would wait for their end.
-        signal.signal(signal.SIGTERM, lambda *_: display.cancelled.set())
-        with suppress(KeyboardInterrupt):
-            scheduler.run()
-    is_custom = prepared.all_params.entry(targets[0].dataset).train.generator.kind.runs_user_code
-    _show_artifacts(endings := scheduler.endings(), targets[0], display, is_custom=is_custom)
-    if scheduler.has_succeeded and not display.cancelled.is_set():
-        final_messages.show_result(targets, prepared.all_params)
-        log.say(summary := scheduler.summary())
-        return Completed(message=summary)
-    scheduler.show_table()
-    failed = "\n".join(f"{target}: {end.why}" for target, end in endings.items() if end.result == "failed")
-    return Failed(message=failed) if failed and not display.cancelled.is_set() else Cancelled(message=CANCELLED)
+        scheduler = Scheduler(driver.prepare(targets, allow_training=allow_training), reporter.show_waiting)
+        last[:] = tasks.run_stages(scheduler, reporter, after=[*last])
+    scheduler.show_result()
+    if scheduler.has_succeeded:
+        log.say(scheduler.summary())
+    return tasks.final_state(scheduler)
 
 
-def _rehearse(stages: list[str], dataset: str, display: RunDisplay) -> State[Any]:
+def _rehearse(stages: list[str], dataset: str, reporter: Reporter) -> State[Any]:
     """Runs a trial, and shows its table and its page."""
     from pipeline.engine.trial import command
 
     with ExitStack() as gpus:
-        run_queue.when_free(lambda: gpus.enter_context(run_queue.holding_gpus(load(paths.PARAMS).machine)), display)
+        machine = load(paths.PARAMS).machine
+        run_queue.when_free(lambda: gpus.enter_context(run_queue.holding_gpus(machine)), reporter.show_waiting)
         findings = command.run(dataset, stages, log.say)
     log.say("\n".join(findings.lines()))
     columns = findings.columns()
-    rows: list[Row] = [dict(zip_longest(columns, row[: len(columns)], fillvalue="")) for row in findings.rows()]
-    display.show(Artifacts.show_table, "trial", dataset, rows=rows, description=findings.summary())
-    display.show(Artifacts.show_link, ("trial-page", dataset), f"Trial: {dataset}", paths.trial_page(dataset))
+    rows = [dict(zip_longest(columns, row[: len(columns)], fillvalue="")) for row in findings.rows()]
+    reporter.send(create_table_artifact, rows, artifacts.key("trial", dataset), findings.summary())
+    key = artifacts.key("trial-page", dataset)
+    reporter.send(artifacts.show_link, key, f"Trial: {dataset}", paths.trial_page(dataset))
     if findings.failures:
         return Failed(message="\n".join(findings.failures))
     return Completed(name=TRIAL, message="\n".join([*findings.warnings, findings.summary()]))
-
-
-def _show_artifacts(
-    endings: dict[Target, StageEnding], last: Target, display: RunDisplay, *, is_custom: bool = False
-) -> None:
-    """Shows the table of stages, and the pages and scores that they have made."""
-    rows: list[Row] = [{"stage": str(target), **ending._asdict()} for target, ending in endings.items()]
-    display.show(Artifacts.show_table, *last, "stages", rows=rows, description=f"Stages up to {last}")
-    for target in (target for target, ending in endings.items() if ending.has_output):
-        if STAGES[target.stage].page_title and (target.folder / "index.html").is_file():
-            display.show(Artifacts.show_page, *target)
-        if target.stage == "segmentation_scores":
-            display.show(Artifacts.show_label_scores, target.dataset)
-        if target.stage == "evaluate":
-            display.show(Artifacts.show_scores, target.dataset, is_custom=is_custom)

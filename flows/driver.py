@@ -8,7 +8,6 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from pathlib import Path
-from threading import Event
 from typing import TYPE_CHECKING
 
 from flows import stage as stage_command
@@ -24,6 +23,7 @@ from pipeline.engine.stages import SCAN, STAGES, TRAININGS, require_stage
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import is_unused, skip_if_unused
 from pipeline.engine.workers import pool
+from pipeline.engine.workers.dispatch import Observer
 from pipeline.errors import InputError, with_unit
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
@@ -34,7 +34,6 @@ from pipeline.runtime import allocator, log, progress
 
 if TYPE_CHECKING:
     from flows.dvc_records import Recorder
-    from flows.run_display import RunDisplay
 
 
 def add_missing(dataset: str, path: Path | None) -> None:
@@ -111,13 +110,8 @@ class PreparedRun:
         for dataset in sorted({step.target.dataset for step in self.steps}):
             self._recorder.record(Target(SCAN, dataset))
 
-    def run_stage(
-        self, step: StageForecast, server: str = "", parent: "RunDisplay | None" = None, cancelled: Event | None = None
-    ) -> StageSummary | None:
-        """Runs a stage and records it, unless it fails. Returns None if it is up to date, or not used.
-
-        `server`: the address of a Prefect server that shows it, as a part of the deployment's run `parent`.
-        """
+    def run_stage(self, step: StageForecast, observer: Observer) -> StageSummary | None:
+        """Runs a stage and records it, unless it fails. Returns None if it is up to date, or not used."""
         target = step.target
         if target.is_frozen:
             log.say(f"{target} is frozen, so it stays as it is")
@@ -128,9 +122,7 @@ class PreparedRun:
             with self._recorder.recording(target):
                 if skip_if_unused(*target) or (step.is_kept and stage_command.forecast(target).is_kept):
                     return None
-                summary = stage_command.run_and_report(
-                    target, server, parent=parent, cancelled=cancelled, is_checked=True
-                )
+                summary = stage_command.run_and_report(target, observer, is_checked=True)
                 if summary.failed:
                     raise _StageFailed
         except _StageFailed:

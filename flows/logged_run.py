@@ -29,6 +29,8 @@ SUPERSEDED = "Superseded"
 DRY_RUN = "DryRun"
 TRIAL = "Trial"
 """States of a deployment's dry run and trial. They trigger no deployment either."""
+CACHED, LEFT_OUT = "Cached", "ClipsLeftOut"
+"""States of a stage that has computed nothing, and of one whose output lacks some clips."""
 MAX_NAME = 100
 SIGNAL_OF_STATUS: dict[object, signal.Signals] = {128 + number: number for number in (signal.SIGTERM, signal.SIGHUP)}
 """During a run, these signals raise SystemExit with this status."""

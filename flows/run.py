@@ -7,12 +7,11 @@ from flows import driver, environment, recomputing, run_queue, stage_locks
 from flows.logged_run import SUPERSEDED, RunEnding, logged
 from flows.scheduler import Scheduler
 from pipeline import paths
-from pipeline.engine import final_messages
 from pipeline.engine.stages import require_stage
 from pipeline.engine.targets import Target, all_up_to
 from pipeline.engine.unused_stages import is_unused
 from pipeline.io import outputs
-from pipeline.runtime import log, progress
+from pipeline.runtime import allocator, log
 from pipeline.runtime.machine_variables import using_device
 
 SAME_COMMAND = "the same command again"
@@ -81,31 +80,23 @@ def _run_up_to(targets: list[Target], to_continue: str, *, allow_training: bool)
     """Runs the targets, and shows the result of the first. `to_continue`: what to run after an interruption."""
     with stage_locks.using_workspace():
         prepared = driver.prepare(targets, allow_training=allow_training)
-        scheduler = Scheduler(prepared, _usable_server() if prepared.steps else "")
+        scheduler, has_work = Scheduler(prepared), any(step.is_outdated for step in prepared.steps)
         try:
             with outputs.clean_up_on_signals():
-                scheduler.run()
+                if has_work and environment.select_server():
+                    environment.disable_telemetry()
+                    with allocator.fast_imports():
+                        from flows import command_runs  # imports Prefect
+
+                    command_runs.run_stages(scheduler)
+                else:
+                    scheduler.run()
         except (KeyboardInterrupt, SystemExit):
             log.write(logging.INFO, f"Interrupted; finished work is kept. To continue, run {to_continue}.", "stderr")
             raise
-    if not scheduler.has_succeeded:
-        scheduler.show_table()
-        return 1
-    if is_unused(*targets[0], prepared.all_params):
+    if scheduler.has_succeeded and is_unused(*targets[0], prepared.all_params):
         log.say(f"{targets[0]} is not used: see {paths.PARAMS}")
-    elif not any(step.is_outdated for step in prepared.steps):
+    elif scheduler.has_succeeded and not has_work:
         log.say(f"{targets[0]} is up to date")
-    final_messages.show_result(targets, prepared.all_params)
-    return 0
-
-
-def _usable_server() -> str:
-    """Returns the address of the Prefect server that shows the stages, or an empty string."""
-    if url := environment.select_server():
-        environment.disable_telemetry()
-        from flows import connection  # imports Prefect
-
-        if problem := connection.check(url):
-            progress.notice(f"{problem}: the run continues without it", logging.WARNING)
-            return ""
-    return url
+    scheduler.show_result()
+    return 0 if scheduler.has_succeeded else 1

@@ -1,6 +1,6 @@
 """Creates deployments on a Prefect server and runs them on this machine.
 
-Each dataset in `datasets` and `catalog` of params.yaml has preprocess/NAME, train/NAME and evaluate/NAME.
+Each dataset of params.yaml, and each of the paper's entries, has preprocess/NAME, train/NAME and evaluate/NAME.
 Datasets that are added later get theirs within seconds.
 """
 
@@ -8,44 +8,58 @@ import asyncio
 import re
 import socket
 import sys
+from collections import defaultdict
+from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import timedelta
+from datetime import UTC, datetime, timedelta
+from itertools import count
 from pathlib import Path
 from typing import Any, cast
 
 import httpx
 from prefect import Flow
 from prefect.client.orchestration import get_client
-from prefect.client.schemas.filters import DeploymentFilter, DeploymentFilterName, FlowFilter, FlowFilterName
+from prefect.client.schemas.filters import (
+    DeploymentFilter,
+    DeploymentFilterName,
+    FlowFilter,
+    FlowFilterName,
+    FlowRunFilter,
+    TaskRunFilter,
+)
 from prefect.client.schemas.objects import StateType
 from prefect.deployments.runner import DeploymentApplyError, RunnerDeployment
 from prefect.events.actions import ChangeFlowRunState
 from prefect.events.schemas.automations import AutomationCore, EventTrigger, Posture
-from prefect.events.worker import EventsWorker
 from prefect.exceptions import ObjectNotFound
-from prefect.logging.handlers import APILogWorker
 from prefect.runner import Runner
+from prefect.states import Cancelled, Crashed
 from prefect.utilities.annotations import freeze
 
-from flows import environment
+from flows import connection, environment
 from flows.deployments import evaluate, preprocess, train
-from flows.logged_run import DRY_RUN, SUPERSEDED, TRIAL
-from flows.run_display import HEARTBEAT
+from flows.logged_run import CACHED, DRY_RUN, LEFT_OUT, SUPERSEDED, TRIAL
 from flows.runner import ProjectRunner
+from flows.stage_locks import DVC_TMP
 from pipeline import paths
 from pipeline.errors import InputError, one_line
-from pipeline.params.file import load
+from pipeline.io import outputs
+from pipeline.params.file import Params, load
 from pipeline.runtime import log
 
 FLOWS: tuple[Flow[..., Any], ...] = (preprocess, train, evaluate)
+OWN_FLOWS = FlowFilter(name=FlowFilterName(any_=[flow.name for flow in FLOWS]))
+PAPER_ENTRIES = ("cityscapes", "apolloscape", "faceforensics", "dance")
 POLL_SECONDS = 3.0
 """How often to ask the server for new runs, and to read params.yaml."""
-FLUSH_SECONDS = 10.0
+KILLED_SECONDS = 30
+STOPPED_RUNS = DVC_TMP / "vid2vid-stopped-runs"
+HEARTBEAT = "prefect.flow-run.heartbeat"
 OWNER = "Runs in `{}` on `{}`."
 """Ends the description of a deployment, with the project's folder and the host."""
 UPDATED_FIELDS = {"name", "flow_name", "entrypoint", "version", "parameters", "tags", "description"}
 """What a restart writes to a stored deployment. All else, such as schedules and limits, belongs to the users."""
-FINAL_STATES = ("Completed", SUPERSEDED, DRY_RUN, TRIAL, "Failed", "Cancelled", "Crashed")
+FINAL_STATES = ("Completed", CACHED, LEFT_OUT, SUPERSEDED, DRY_RUN, TRIAL, "Failed", "Cancelled", "Crashed")
 
 CRASH_DETECTION = AutomationCore(
     name="Mark killed runs of vid2vid as crashed",
@@ -75,7 +89,7 @@ class DeploymentNaming:
     is_shared: bool = False
     """Whether the server may have deployments of other projects."""
     only: str | None = None
-    """The one dataset to serve. None: all, including the catalog."""
+    """The one dataset to serve. None: all."""
 
 
 async def serve(names: DeploymentNaming, command: str) -> None:
@@ -83,47 +97,80 @@ async def serve(names: DeploymentNaming, command: str) -> None:
 
     `command` is how the user calls Prefect for this server.
     """
+    runner, deployed = ProjectRunner(POLL_SECONDS), list[str]()
     await _add_crash_detection()
-    runner = ProjectRunner(POLL_SECONDS)
-    deployed: list[str] = []  # names of datasets
-    await deploy_new(runner, deployed, names)
-    print(
-        f"Ready. In another terminal: {command} deployment run preprocess/{names.prefix}{deployed[0]} --watch",
-        flush=True,
-    )
-    watching = asyncio.create_task(watch_params(runner, deployed, names))
+    await _cancel_stopped_runs()
+    kept = [] if names.only else await _remove_unused(names.prefix)
+    await deploy_new(runner, deployed, names, kept)
     running = asyncio.create_task(runner.start())
+    while not (runner.started or running.done()):
+        await asyncio.sleep(0.1)
+    watching = asyncio.create_task(watch_params(runner, deployed, names))
     try:
+        print(
+            f"Ready. In another terminal: {command} deployment run preprocess/{names.prefix}{deployed[0]} --watch",
+            flush=True,
+        )
         await asyncio.shield(running)
     except asyncio.CancelledError:  # Ctrl-C
         watching.cancel()
-        await runner.stop_runs()  # while the server can still record their end
+        if stopped := await runner.stop_runs():  # while the server can still record their end
+            with outputs.replacing(STOPPED_RUNS) as file:
+                file.write_text("\n".join(map(str, stopped)))
         raise
 
 
-def flush_logs_and_events() -> None:
-    """Sends pending logs and events. At exit, the server has stopped, so Prefect would retry for over a minute."""
-    APILogWorker.drain_all(timeout=FLUSH_SECONDS)
-    EventsWorker.drain_all(timeout=FLUSH_SECONDS)
-
-
 async def _add_crash_detection() -> None:
-    """Creates the automation, or adds the events that an older release lacked. Edits in the UI are kept."""
     async with get_client() as client:
-        if not (found := await client.read_automations_by_name(CRASH_DETECTION.name)):
+        if not await client.read_automations_by_name(CRASH_DETECTION.name):
             await client.create_automation(CRASH_DETECTION)
-            return
-        stored, current = found[0].trigger, cast(EventTrigger, CRASH_DETECTION.trigger)
-        if isinstance(stored, EventTrigger) and not (current.after <= stored.after and current.expect <= stored.expect):
-            stored.after |= current.after
-            stored.expect |= current.expect
-            await client.update_automation(found[0].id, AutomationCore(**found[0].model_dump(exclude={"id"})))
 
 
-async def deploy_new(runner: Runner, deployed: list[str], names: DeploymentNaming) -> None:
+async def _cancel_stopped_runs() -> None:
+    """Ends the runs that the last stop has cancelled, if an outage has kept them from reporting that."""
+    if STOPPED_RUNS.is_file():
+        stopped = FlowRunFilter(id={"any_": STOPPED_RUNS.read_text().split()})
+        async with get_client() as client:
+            for run in await client.read_flow_runs(flow_run_filter=stopped):
+                if run.state_type in (StateType.PENDING, StateType.RUNNING, StateType.CRASHED):
+                    await client.set_flow_run_state(run.id, Cancelled(message="The server has stopped"))
+        STOPPED_RUNS.unlink()
+
+
+async def _end_killed_tasks() -> None:
+    """A killed process leaves its tasks Running. A run that has only missed heartbeats is Running again in seconds."""
+    crashed = FlowRunFilter(
+        tags={"all_": [environment.TAG]},
+        state={"type": {"any_": [StateType.CRASHED]}},
+        end_time={"before_": datetime.now(UTC) - timedelta(seconds=KILLED_SECONDS)},
+    )
+    running = TaskRunFilter(state={"type": {"any_": [StateType.RUNNING]}})
+    async with get_client() as client:
+        for task in await client.read_task_runs(flow_run_filter=crashed, task_run_filter=running):
+            await client.set_task_run_state(task.id, Crashed(message="Its process was killed"))
+
+
+def _wanted(all_params: Params) -> list[str]:
+    return [*all_params.datasets(), *(name for name in PAPER_ENTRIES if name in all_params.catalog())]
+
+
+async def _remove_unused(prefix: str) -> list[str]:
+    """Deletes the deployments of other datasets. Returns those that stay, because of a schedule or own parameters."""
+    wanted, others = _wanted(load(paths.PARAMS)), defaultdict(list)
+    async with get_client() as client:
+        for one in await client.read_deployments(flow_filter=OWN_FLOWS):
+            dataset = one.parameters.get("dataset", "")
+            if one.name == prefix + dataset and _owner() in (one.description or "") and dataset not in wanted:
+                others[dataset].append(one)
+        kept = [name for name in others if any(one.schedules or len(one.parameters) > 1 for one in others[name])]
+        for one in (one for name in others.keys() - kept for one in others[name]):
+            await client.delete_deployment(one.id)
+    return kept
+
+
+async def deploy_new(runner: Runner, deployed: list[str], names: DeploymentNaming, kept: Sequence[str] = ()) -> None:
     """Creates deployments for the datasets that are not in `deployed` yet, and adds them there."""
-    all_params = load(paths.PARAMS)
-    datasets = [names.only] if names.only else dict.fromkeys([*all_params.datasets(), *all_params.catalog()])
+    datasets = [names.only] if names.only else dict.fromkeys([*_wanted(load(paths.PARAMS)), *kept])
     new = [dataset for dataset in datasets if dataset not in deployed]
     if new and names.is_shared:
         await _require_own([names.prefix + dataset for dataset in new])
@@ -140,10 +187,9 @@ async def _require_own(names: list[str]) -> None:
 
     Either project would get its runs. The error has the first such name: the user's datasets precede the catalog.
     """
-    flows = FlowFilter(name=FlowFilterName(any_=[flow.name for flow in FLOWS]))
     async with get_client() as client:
         deployments = await client.read_deployments(
-            flow_filter=flows, deployment_filter=DeploymentFilter(name=DeploymentFilterName(any_=names))
+            flow_filter=OWN_FLOWS, deployment_filter=DeploymentFilter(name=DeploymentFilterName(any_=names))
         )
     for deployment in sorted(deployments, key=lambda deployment: names.index(deployment.name)):
         if _owner() not in (deployment.description or ""):
@@ -160,11 +206,13 @@ def _owner() -> str:
 async def watch_params(runner: Runner, deployed: list[str], names: DeploymentNaming) -> None:
     """Creates deployments for datasets that are added to params.yaml. Prints a problem only once while it lasts."""
     last_problem = ""
-    while True:
+    for number in count():
         await asyncio.sleep(POLL_SECONDS)
         problem = ""
         try:
             await deploy_new(runner, deployed, names)
+            if number % 10 == 9 and not connection.check():
+                await _end_killed_tasks()
         except (InputError, httpx.HTTPError, DeploymentApplyError) as error:
             problem = one_line(error)
         if problem and problem != last_problem:

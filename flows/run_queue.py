@@ -15,20 +15,17 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, suppre
 from dataclasses import asdict, dataclass
 from math import inf
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeVar
+from typing import TypeVar
 from urllib.parse import quote
 
 import psutil  # type: ignore[import-untyped]
 
 from flows.stage_locks import DVC_TMP, Busy, file_lock, is_locked
 from pipeline import params, paths
-from pipeline.engine.targets import Target
-from pipeline.errors import Interrupted
-
-if TYPE_CHECKING:
-    from flows.run_display import RunDisplay
 
 T = TypeVar("T")
+OnWait = Callable[[str], None]
+"""Is called with what a run waits for, and with an empty string afterwards."""
 
 TICKETS = DVC_TMP / "vid2vid-queue"
 RETRY_SECONDS = 3.0
@@ -63,7 +60,7 @@ def registered(dataset: str, command: str, dvc: psutil.Process | None = None) ->
 
 
 @contextmanager
-def taking_turn(dataset: str, deployment: str, display: "RunDisplay") -> Iterator[None]:
+def taking_turn(dataset: str, deployment: str, flow_run: str, on_wait: OnWait) -> Iterator[None]:
     """Enters the block once all commands and all earlier deployments of the dataset have ended."""
 
     def require_turn(own_number: int) -> None:
@@ -72,9 +69,9 @@ def taking_turn(dataset: str, deployment: str, display: "RunDisplay") -> Iterato
                 if other.dataset == dataset and (number < own_number or not other.waits):
                     raise Busy(other.run)
 
-    with _holding(Ticket(dataset, f"a run of {deployment}", waits=True, flow_run=str(display.flow_run))) as own_number:
+    with _holding(Ticket(dataset, f"a run of {deployment}", waits=True, flow_run=flow_run)) as own_number:
         if own_number:
-            when_free(lambda: require_turn(own_number), display)
+            when_free(lambda: require_turn(own_number), on_wait)
         yield
 
 
@@ -84,23 +81,19 @@ def has_ticket(flow_run: str) -> bool:
     return False
 
 
-def when_free(attempt: Callable[[], T], display: "RunDisplay | None", stage: Target | None = None) -> T:
-    """Repeats `attempt` for as long as it raises Busy, and shows what the run or its `stage` waits for.
-
-    Raises Interrupted if the run is cancelled meanwhile. Without the `display` of a deployment, there is one attempt.
-    """
-    if not display:
+def when_free(attempt: Callable[[], T], on_wait: OnWait | None) -> T:
+    """Repeats `attempt` for as long as it raises Busy. Without `on_wait`, there is one attempt."""
+    if not on_wait:
         return attempt()
     try:
-        while not display.cancelled.is_set():
+        while True:
             try:
                 return attempt()
             except Busy as busy:
-                display.show_waiting(stage, busy.holder)
+                on_wait(busy.holder)
             time.sleep(RETRY_SECONDS)
-        raise Interrupted
     finally:
-        display.show_waiting(stage, "")
+        on_wait("")
 
 
 @contextmanager

@@ -13,6 +13,7 @@ from functools import partial
 from operator import attrgetter
 from pathlib import Path
 from typing import Any
+from uuid import UUID
 
 import httpx
 from prefect.client.schemas.objects import FlowRun
@@ -23,8 +24,8 @@ from pipeline.runtime import log
 
 STOP_SECONDS = 120.0
 """How long runs may take to save their state when the server stops. docs/systemd/vid2vid.service allows for it."""
-KILL_SECONDS = 5.0
-"""How long Prefect may take to record that the remaining runs were killed."""
+REPORT_SECONDS = 10.0
+"""How long runs that have saved may then try to report their end."""
 
 
 class ProjectRunner(Runner):
@@ -40,33 +41,36 @@ class ProjectRunner(Runner):
         poller: Any = self._scheduled_run_poller
         poller._get_scheduled_flow_runs = partial(self._poll, poller._get_scheduled_flow_runs)
         poller._submit_run = partial(self._submit, poller._submit_run)
+        manager: Any = self._process_manager
+        kill = manager.kill  # it would give a cancelled training only 30 s
+        manager.kill = lambda run, grace_seconds=0, **options: kill(run, STOP_SECONDS, **options)
         return self
 
     def handle_sigterm(self, *_: Any, **__: Any) -> None:
         signal.raise_signal(signal.SIGINT)  # as after Ctrl-C, the runs are cancelled
 
-    async def stop_runs(self) -> None:
-        """Signals all runs, the newest first, so that no waiting run gets its turn. Waits until they have ended."""
+    async def stop_runs(self) -> list[UUID]:
+        """Signals all runs, the newest first, so that no waiting run gets its turn. Waits for, and returns them."""
         self.stopping = True
         processes = self._process_manager._process_map
         if processes or self._starting:
             log.say(f"Cancelling the runs. They have {STOP_SECONDS:.0f} s to save their state.")
-        signalled = set()
+        signalled: list[UUID] = []
         deadline = time.monotonic() + STOP_SECONDS
         while (processes or self._starting) and time.monotonic() < deadline:
             # A run that is still starting has no process yet, so check for new processes until the deadline.
             for run in reversed([run for run in processes if run not in signalled]):
-                signalled.add(run)
+                signalled.append(run)
                 with suppress(ProcessLookupError):
                     processes[run].graceful_kill()
+            if not (self._starting or any(run_queue.has_ticket(str(run)) for run in processes)):
+                deadline = min(deadline, time.monotonic() + REPORT_SECONDS)
             await asyncio.sleep(0.1)
-        if processes:
-            for process in processes.values():
-                with suppress(ProcessLookupError):
-                    process.hard_kill()
-            processes.clear()  # during an outage, Prefect would try for a minute to cancel each
-            await asyncio.sleep(KILL_SECONDS)
-        await self.astop()
+        for process in processes.values():
+            with suppress(ProcessLookupError):
+                process.hard_kill()
+        processes.clear()  # during an outage, Prefect would try for a minute to cancel each
+        return signalled
 
     async def _poll(self, get_runs: Callable[[], Awaitable[list[FlowRun]]]) -> list[FlowRun]:
         """Returns no runs during an outage. After three failed polls, Prefect would exit and kill all runs."""
@@ -76,7 +80,7 @@ class ProjectRunner(Runner):
             if not connection.is_temporary(error):
                 raise
             if not self._is_in_outage:
-                problem = connection.describe_error(str(self._client.api_url), error)
+                problem = connection.describe_error(error)
                 log.warn(f"warning: {problem}: runs continue, and new ones start when it is back")
             self._is_in_outage = True
             return []

@@ -63,13 +63,11 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "", only: 
         environment.select_server()
         from flows import connection, run_deployments  # they import Prefect, which reads the environment
 
-        if problem := connection.check(url):
+        if problem := connection.check():
             raise InputError(problem)
         names = run_deployments.DeploymentNaming(prefix, is_shared=existing, only=only)
-        try:
-            asyncio.run(run_deployments.serve(names, command))
-        finally:
-            run_deployments.flush_logs_and_events()
+        print(f"The reports are at {reports_url}")
+        asyncio.run(run_deployments.serve(names, command))
 
 
 def _require_free(port: int) -> None:

@@ -1,6 +1,6 @@
 """`python -m flows.stage NAME --dataset D`, which is the same as `vid2vid stage`: the command of every DVC stage.
 
-If a Prefect server answers, it shows the stage as a flow run and its clips as tasks. The work is the same without one.
+If a Prefect server answers, the stage is a flow run. The work is the same without one.
 Most modules are imported only when they are needed: DVC also starts the stages that a dataset does not use.
 """
 
@@ -8,10 +8,11 @@ import logging
 import os
 import signal
 import sys
+import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
+from functools import cache, partial
 from itertools import pairwise
-from threading import Event
 from typing import TYPE_CHECKING
 
 import psutil  # type: ignore[import-untyped]
@@ -29,7 +30,6 @@ from pipeline.params.file import load
 from pipeline.runtime import allocator, log, subprocesses, torchrun, watchdog
 
 if TYPE_CHECKING:
-    from flows.run_display import RunDisplay
     from pipeline.engine.dry_run import StageForecast
     from pipeline.engine.runner import StageSummary
     from pipeline.engine.workers.dispatch import Observer
@@ -98,7 +98,8 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
             _prepare_older_results(target, is_under_dvc=is_under_dvc)
             if _is_kept_without_footage(target, is_under_dvc=is_under_dvc):
                 return 0
-            if not run_and_report(target, environment.select_server(), abandoned=abandoned).failed:
+            subprocesses.terminate_when(abandoned)
+            if not _run_in_flow(target).failed:
                 return 0
             torchrun.report_failure(Store(paths.store()).temporary, f"{target} has failed")
     except InputError as error:
@@ -144,39 +145,29 @@ def _ending_together() -> Iterator[None]:
             yield
 
 
-def run_and_report(
-    target: Target,
-    server: str,
-    *,
-    parent: "RunDisplay | None" = None,
-    cancelled: Event | None = None,
-    is_checked: bool = False,
-    abandoned: Callable[[], bool] | None = None,
-) -> "StageSummary":
-    """Runs a stage, and prints its summary and its errors. `server`: the address of a Prefect server that shows it.
-
-    `cancelled` is set to end the whole run.
-    With `abandoned`, this process belongs to the stage, and ends when that is true or the stage is cancelled.
-    """
+def _run_in_flow(target: Target) -> "StageSummary":
+    """Runs the stage as a flow run, if a server answers. The stages of one DVC command share a tag."""
     with allocator.fast_imports():
         from pipeline.engine.workers.dispatch import Observer
 
-    if not server:
-        if abandoned:
-            subprocesses.terminate_when(abandoned)
-        return _run_and_report(target, Observer(cancelled), is_checked=is_checked)
-    environment.disable_telemetry()
-    with allocator.fast_imports():
-        from flows import stage_flow
+    observer = Observer()
+    run = cache(partial(run_and_report, target, observer))
+    if environment.select_server():
+        environment.disable_telemetry()
+        with allocator.fast_imports():
+            from flows import command_runs
 
-    with stage_flow.open_display(target, server, parent, cancelled) as display:
-        if abandoned:
-            subprocesses.terminate_when(lambda: abandoned() or display.is_cancelled())
-        display.summary = _run_and_report(target, display, is_checked=is_checked)
-    return display.summary
+        own_tags = [f"dataset:{target.dataset}"]
+        if experiment := os.environ.get("DVC_EXP_NAME"):
+            own_tags.append(f"experiment:{experiment}")
+        elif parents := _processes_of_dvc():
+            own_tags.append(f"repro:{time.strftime('%Y%m%d-%H%M%S', time.localtime(parents[-1].create_time()))}")
+        command_runs.run_stage(target, run, observer, own_tags)
+    return run()  # a flow run has left its result in the cache
 
 
-def _run_and_report(target: Target, observer: "Observer", *, is_checked: bool) -> "StageSummary":
+def run_and_report(target: Target, observer: "Observer", *, is_checked: bool = False) -> "StageSummary":
+    """Runs a stage, and prints its summary and its errors."""
     with allocator.fast_imports():
         from pipeline.engine import run_log, runner
         from pipeline.project import machine

@@ -9,6 +9,8 @@ trigger:
   expect:
     - prefect.flow-run.heartbeat
     - prefect.flow-run.Completed
+    - prefect.flow-run.Cached
+    - prefect.flow-run.ClipsLeftOut
     - prefect.flow-run.Superseded
     - prefect.flow-run.DryRun
     - prefect.flow-run.Trial

@@ -8,7 +8,7 @@ trigger:
   expect: [prefect.flow-run.Failed, prefect.flow-run.Crashed, prefect.flow-run.Superseded]
   match_related:
     - {prefect.resource.id: prefect.tag.vid2vid}
-    - {prefect.resource.role: deployment}  # leaves out the subflows of the stages
+    - {prefect.resource.role: deployment}  # leaves out `vid2vid run` and `dvc repro`
   for_each: [prefect.resource.id]
   within: 60  # seconds; Prefect may evaluate an event twice
 actions:

@@ -1,7 +1,7 @@
 """Pulls before a run, and pushes afterwards: first the files to the DVC remote, then a commit that names them."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from functools import cached_property
 from pathlib import Path
@@ -40,10 +40,13 @@ PUSH_ATTEMPTS = 3
 
 
 @contextmanager
-def synced(targets: list[Target]) -> Iterator["SyncedRun"]:
+def synced(
+    targets: list[Target], call: Callable[[str, Callable[[], None]], None] = lambda _name, work: work()
+) -> Iterator["SyncedRun"]:
     """Pulls, or resumes an unfinished run. The block runs the stages and sets `result`. A success is pushed.
 
     After a failure, the next run pulls again, because the fix may be a new commit or other footage.
+    `call` gets the name and the function of each transfer.
     """
     if not paths.PARAMS.is_file():
         raise InputError(
@@ -51,7 +54,7 @@ def synced(targets: list[Target]) -> Iterator["SyncedRun"]:
         )
     with stage_locks.taking_turn("sync", "another synced run in this clone"):
         run = SyncedRun(targets)
-        run.begin()
+        call("pull", run.begin)
         try:
             yield run
         except Exception:
@@ -61,7 +64,7 @@ def synced(targets: list[Target]) -> Iterator["SyncedRun"]:
             if run.result == "failed":
                 UNFINISHED.unlink(missing_ok=True)
         if run.result == "succeeded":
-            run.push()
+            call("push", run.push)
 
 
 class SyncedRun:

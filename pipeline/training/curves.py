@@ -6,7 +6,6 @@ from typing import Any
 import numpy as np
 import pandas as pd
 
-MAX_POINTS = 200
 COLUMNS = 4
 PANEL_WIDTH, PANEL_HEIGHT = 180, 100
 """In pixels, with the text around a curve."""
@@ -31,13 +30,8 @@ def loss_curves(losses: pd.DataFrame, *, from_zero: bool = True) -> list[dict[st
 
 
 def as_svg(losses: pd.DataFrame) -> str:
-    """Returns a picture with a panel for each loss term. The test loss comes first, and then the totals.
-
-    A point is the mean of successive rows.
-    """
-    rows_per_point = ceil(len(losses) / MAX_POINTS)
-    means = losses.groupby(np.arange(len(losses)) // rows_per_point).mean()
-    curves = sorted(loss_curves(means), key=lambda curve: not curve["term"].endswith("_total"))
+    """Returns a picture with a panel for each loss term. The test loss comes first, and then the totals."""
+    curves = sorted(loss_curves(losses), key=lambda curve: not curve["term"].endswith("_total"))
     curves.sort(key=lambda curve: not curve["term"].startswith("test_"))
     width, height = COLUMNS * PANEL_WIDTH, ceil(len(curves) / COLUMNS) * PANEL_HEIGHT
     panels = "".join(_panel(curve, number) for number, curve in enumerate(curves))

@@ -99,6 +99,7 @@ def _write_logs(unlogged: deque[Callable[[], None]], *, keep: int) -> None:
 def _stop_together(state: TrainingState, monitor: Monitor | None, signals: list[int]) -> None:
     state.devices.wait()  # if another process ended now, torchrun or Slurm would kill the one that still saves
     if monitor:
+        monitor.status.write(state.loss_table, at_once=True)
         monitor.stopped(state.step)
     signals.append(signal.SIGTERM)  # for the processes that have not received the signal
 
@@ -127,7 +128,7 @@ def _log(
     if monitor:
         monitor.step(step, {"learning_rate": step.learning_rate * p.learning_rate_scale, **terms})
         monitor.step_time(step, waited, on_gpu=state.devices.device.type == "cuda")
-        monitor.write_status(step.number, state.loss_table)
+        monitor.status.write(state.loss_table)
         if test_terms and step.number % diagnostics.TEST_CYCLE == 0:
             warn(diagnostics.rise_remarks(state.loss_table(), p), monitor.name)
 

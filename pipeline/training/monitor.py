@@ -5,13 +5,12 @@ import logging
 import math
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
-from time import monotonic, perf_counter, process_time
+from time import perf_counter, process_time
 from typing import Any
 
 import numpy as np
-import pandas as pd
 import torch
 import torch.nn.functional as F
 from jaxtyping import Float, UInt8
@@ -22,12 +21,13 @@ from models.video_generator import Generated
 from pipeline import params, paths
 from pipeline.inference.provenance import flat_settings
 from pipeline.io import outputs
+from pipeline.io.training_status import StatusWriter
 from pipeline.params.phases import RefinerPhase
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.runtime import log, progress
 from pipeline.runtime.machine_variables import setting_name
-from pipeline.training import curves, diagnostics
+from pipeline.training import diagnostics
 from pipeline.training.batch import Batch
 from pipeline.training.schedule import Schedule, TrainingStep
 from pipeline.training.timing import MAX_WAIT_SHARE, StepTimes, Stopwatch
@@ -41,11 +41,6 @@ BUSY_SHARE = 0.4
 BUSY_STEPS = 20
 """That share is measured over this many training steps."""
 
-STATUS_SECONDS = 10.0
-"""How often the progress and the curves for the Prefect UI are written."""
-STATUS_SHARE = 0.002
-"""In a long training they are written less often, so that drawing takes at most this share of the time."""
-
 MAX_FRAMES = 6
 MAX_WIDTH = 512
 """In pixels. Wider frames are shrunk to 1/2, 1/3, ... of their size."""
@@ -57,13 +52,13 @@ class Monitor:
     """Shows the steps of a training on a progress bar, and writes them for TensorBoard."""
 
     def __init__(
-        self, name: str, bar: progress.Bar, writer: Any, work_after: Callable[[int], float], status: Path | None = None
+        self, name: str, bar: progress.Bar, writer: Any, work_after: Callable[[int], float], watch: Path | None = None
     ) -> None:
         """Sets up the progress display of the stage `name`. `writer` is a SummaryWriter of TensorBoard.
 
-        `work_after`: what is left after a step. `status`: the file that `write_status` writes.
+        `work_after`: what is left after a step. `watch`: the folder for the status file.
         """
-        self._status, self._next_status = status, 0.0
+        self.status = StatusWriter(watch, bar)
         self.name, self._bar, self._writer, self._work_after = name, bar, writer, work_after
         self._last = deque[tuple[float, float, float]](maxlen=LAST_STEPS)
         """At the end of each step: the time, the CPU time of this process, and the work that was left."""
@@ -113,18 +108,6 @@ class Monitor:
         yield
         stopwatch.stop()
         self.periodic_seconds[work] = stopwatch.seconds()
-
-    def write_status(self, step: int, loss_table: Callable[[], pd.DataFrame]) -> None:
-        """Writes the progress and the curves, now and then, and at the last step."""
-        if not self._status or (monotonic() < self._next_status and step != self._bar.total):
-            return
-        start, shown = monotonic(), self._bar.format_dict
-        status = {"step": step, "steps": self._bar.total, "left": shown["left"], "curves": curves.as_svg(loss_table())}
-        with suppress(OSError):  # the training does not depend on it
-            unfinished = self._status.with_suffix(".new")
-            unfinished.write_text(json.dumps(status))
-            unfinished.replace(self._status)
-        self._next_status = monotonic() + max(STATUS_SECONDS, (monotonic() - start) / STATUS_SHARE)
 
     def stopped(self, step: int) -> None:
         self._bar.say(f"{self.name}: stopped, and saved after step {step}")
@@ -194,8 +177,9 @@ def monitoring(
                     writer.add_scalar(f"training/{term}", row[term], row["step"])
         if done:
             bar.say(f"{name}: continues after step {done} of {schedule.steps}")
-        status = paths.training_status(folder) if with_bar else None
-        yield Monitor(name, bar, writer, lambda number: schedule.work_after(number, p.work), status)
+        yield Monitor(
+            name, bar, writer, lambda number: schedule.work_after(number, p.work), folder if with_bar else None
+        )
 
 
 def save_preview(picture: UInt8[np.ndarray, "h w 3"], path: Path) -> None:

@@ -1,6 +1,5 @@
 """A run of the tiny project's deployment: its state on the server, and its processes."""
 
-import json
 import time
 from dataclasses import dataclass
 from typing import Any
@@ -9,7 +8,8 @@ from uuid import UUID
 import psutil
 from prefect.client.orchestration import get_client
 from prefect.client.schemas.filters import ArtifactFilter, FlowRunFilter, LogFilter, TaskRunFilter
-from prefect.client.schemas.objects import FlowRun, State, TaskRun
+from prefect.client.schemas.objects import Artifact, FlowRun, State, TaskRun
+from prefect.client.schemas.sorting import FlowRunSort
 from prefect.deployments import run_deployment
 
 from tests.flows.tiny_project import DATASET, Project
@@ -34,36 +34,34 @@ class Run:
         wait_for(lambda: self.state().is_final())
         return self.state()
 
-    def stages(self) -> dict[str, FlowRun]:
-        with get_client(sync_client=True) as client:
-            runs = client.read_flow_runs(flow_run_filter=FlowRunFilter(parent_flow_run_id={"any_": [self.id]}))
-        return {run.name: run for run in runs}
-
     def tasks(self) -> dict[str, TaskRun]:
         with get_client(sync_client=True) as client:
             tasks = client.read_task_runs(task_run_filter=TaskRunFilter(flow_run_id={"any_": [self.id]}))
         return {task.name: task for task in tasks}
 
+    def states(self) -> dict[str, str | None]:
+        return {name: task.state_name for name, task in self.tasks().items()}
+
+    def wait_for_states(self, expected: dict[str, str]) -> None:
+        """The server records tasks a moment after their flow."""
+        wait_for(lambda: expected.items() <= self.states().items(), message=lambda: str(self.states()))
+
     def graph(self) -> dict[str, set[str]]:
-        """The nodes that the UI draws, each with the nodes that point to it. Each must be a different subflow."""
+        """The nodes that the UI draws, each with the nodes that point to it."""
         with get_client(sync_client=True) as client:
             nodes = dict(client.request("GET", f"/flow_runs/{self.id}/graph-v2").json()["nodes"])
-        names = {str(run.id): name for name, run in self.stages().items()}
-        assert nodes.keys() == names.keys()
-        return {names[key]: {names[parent["id"]] for parent in node["parents"]} for key, node in nodes.items()}
+        assert all(node["kind"] == "task-run" for node in nodes.values())
+        return {node["label"]: {nodes[parent["id"]]["label"] for parent in node["parents"]} for node in nodes.values()}
 
-    def logs(self) -> list[tuple[int, str]]:
+    def logs(self, task: str = "") -> list[tuple[int, str]]:
+        of_task = {"task_run_id": {"any_": [self.tasks()[task].id]}} if task else {}
         with get_client(sync_client=True) as client:
-            return [(one.level, one.message) for one in client.read_logs(LogFilter(flow_run_id={"any_": [self.id]}))]
+            logs = client.read_logs(LogFilter(flow_run_id={"any_": [self.id]}, **of_task))
+        return [(one.level, one.message) for one in logs]
 
-    def table(self) -> list[dict[str, Any]]:
-        """The table that the UI shows beside the run."""
+    def artifacts(self) -> list[Artifact]:
         with get_client(sync_client=True) as client:
-            artifacts = client.read_artifacts(
-                artifact_filter=ArtifactFilter(flow_run_id={"any_": [self.id]}, type={"any_": ["table"]})
-            )
-        rows: list[dict[str, Any]] = json.loads(artifacts[0].data)
-        return rows
+            return client.read_artifacts(artifact_filter=ArtifactFilter(flow_run_id={"any_": [self.id]}))
 
     def processes(self) -> list[psutil.Process]:
         """The process of the flow, and all its descendants."""
@@ -79,6 +77,13 @@ def start(flow: str = "preprocess", **parameters: object) -> Run:
     run = run_deployment(f"{flow}/{DATASET}", parameters=parameters, timeout=0)
     assert isinstance(run, FlowRun)
     return Run(run.id)
+
+
+def newest(number: int = 1) -> list[FlowRun]:
+    """Returns the last flow runs that have started, the newest first."""
+    started = FlowRunFilter(start_time={"is_null_": False})
+    with get_client(sync_client=True) as client:
+        return client.read_flow_runs(flow_run_filter=started, sort=FlowRunSort.START_TIME_DESC, limit=number)
 
 
 def write_slow_clip(project: Project) -> None:

@@ -1,9 +1,9 @@
 """Runs deployments on a real Prefect server, with real DVC."""
 
 import logging
+import re
+import shutil
 from collections.abc import Iterator
-from functools import partial
-from threading import Event
 from typing import Any
 from unittest.mock import MagicMock
 
@@ -11,15 +11,15 @@ import psutil
 import pytest
 from prefect import Flow
 from prefect.client.orchestration import get_client
-from prefect.client.schemas.sorting import FlowRunSort
 from prefect.states import Cancelling, Crashed, Submitting
 
 from flows import environment
-from flows.deployments import _rehearse, preprocess
+from flows.deployments import _rehearse
 from flows.run_deployments import FINAL_STATES
+from tests.at_start import fork_server
 from tests.conftest import change_params
 from tests.flows.conftest import Server
-from tests.flows.deployment_run import Run, start, wait_for_slow_clip, write_slow_clip
+from tests.flows.deployment_run import Run, newest, start, wait_for_slow_clip, write_slow_clip
 from tests.flows.tiny_project import DATASET, IN_CATALOG, STAGES, Project
 from tests.support.processes import assert_ended, wait_for
 
@@ -41,18 +41,16 @@ def cancel(run: Any) -> None:
 
 
 ENDINGS = {
-    "kill-flow": (lambda run: run.processes()[0].kill(), ("CRASHED", "CRASHED")),
-    "cancel-flow": (cancel, ("CANCELLED", "CANCELLED")),
-    "sigterm": (lambda run: run.processes()[0].terminate(), ("CANCELLED", "CANCELLED")),
-    "cancel-stage": (lambda run: cancel(run.stages()[CLIPS]), ("CANCELLED", "CANCELLED")),
+    "kill-flow": (lambda run: run.processes()[0].kill(), "Crashed"),
+    "cancel-flow": (cancel, "Cancelled"),
+    "sigterm": (lambda run: run.processes()[0].terminate(), "Cancelled"),
 }
-"""How a run is ended, and the states that it and its stage then get."""
-
-
-def shows_running_clips(run: Run) -> bool:
-    """A stage does not wait for the server, so it may begin before it is shown."""
-    stage = run.stages().get(CLIPS)
-    return stage is not None and bool(Run(stage.id).tasks())
+"""How a run is ended, and the state that it and its stage then get."""
+GRAPH = {
+    CLIPS: set(),
+    **{stage: {CLIPS} for stage in (SEGMENTATION, OPTICAL_FLOW, PAGE)},
+    TRAINING_DATA: {SEGMENTATION, OPTICAL_FLOW},
+}
 
 
 @pytest.fixture(scope="module")
@@ -66,7 +64,7 @@ def ended(server: Server) -> dict[str, Run]:
         try:
             runs[name] = run = start()
             wait_for_slow_clip(server.project)
-            wait_for(partial(shows_running_clips, run))
+            run.wait_for_states({CLIPS: "Running"})
             processes = run.processes()
             end(run)
             assert_ended(processes, 60)
@@ -90,36 +88,36 @@ def test_a_deployment_gives_the_same_results_as_dvc_repro(served: Project, proje
     assert watched.returncode == 0, watched.stdout + watched.stderr
     assert served.lock() == project.lock()
     assert f"{SEGMENTATION}: 2 computed" in " ".join(watched.stdout.split())  # in the log
+    first = Run(newest()[0].id)
+    first.wait_for_states(dict.fromkeys(GRAPH, "Completed"))
+    assert first.graph() == GRAPH and {task.run_count for task in first.tasks().values()} == {1}
+
+    cached = start()
+    assert cached.final_state().message == "0 stages ran, 5 were up to date"
+    cached.wait_for_states(dict.fromkeys(GRAPH, "Cached"))
+    assert cached.graph() == GRAPH and [link.key for link in cached.artifacts()] == [f"quality-page-{DATASET}"]
+
+    shutil.rmtree(served.manifest("segmentation").parent)  # the store has its results
     assert start().final_state().message == "0 stages ran, 5 were up to date"
 
 
 @pytest.mark.server
 def test_a_bad_clip_fails_its_stage_and_prevents_those_that_depend_on_it(served: Project) -> None:
-    served.raw(one="odd", two="bad", three="unlucky")
+    served.raw(one="odd", two="bad", three="unlucky", four="broken")
     (served.root / "attempted").unlink(missing_ok=True)
     run = start()
-    assert run.final_state().message == f"{SEGMENTATION}: two: the labels are upside down"
-    rows = {row["stage"]: (row["result"], row["clips"].partition(" in ")[0]) for row in run.table()}
-    assert rows[SEGMENTATION] == ("failed", "2 computed, 0 reused, 1 failed")
-    assert rows[TRAINING_DATA] == ("skipped", "")
-    assert {rows[stage][0] for stage in (CLIPS, OPTICAL_FLOW, PAGE)} == {"ran"}
-    assert {row["stage"]: row["why"] for row in run.table()}[OPTICAL_FLOW] == "clips has new results"
+    assert run.final_state().is_failed() and run.state().message.splitlines() == [
+        f"{SEGMENTATION}: four: RuntimeError: a lasting error (traceback in runs/)",
+        "two: the labels are upside down",
+    ]
+    run.wait_for_states(dict.fromkeys(GRAPH, "Completed") | {SEGMENTATION: "Failed", TRAINING_DATA: "NotReady"})
+    assert run.graph() == GRAPH and run.tasks()[OPTICAL_FLOW].state.message.endswith("; clips has new results")
 
-    assert run.graph() == {CLIPS: set(), SEGMENTATION: {CLIPS}, OPTICAL_FLOW: {CLIPS}, PAGE: {CLIPS}}
-    stages = run.stages()
-    for shown in (run, Run(stages[SEGMENTATION].id)):
-        assert (logging.WARNING, "warning: the labels are odd\nin two lines") in shown.logs()
-    assert not any("odd" in message for _, message in Run(stages[OPTICAL_FLOW].id).logs())
-    assert "WARNING warning: the labels are odd" in served.logs()[-1]
+    wait_for(lambda: 'raise RuntimeError("a lasting error")' in str(run.logs(SEGMENTATION)), 60, run.logs)
+    assert (logging.WARNING, "warning: the labels are odd\nin two lines") in run.logs(SEGMENTATION)
+    assert "2 computed, 0 reused, 2 failed" in str(run.logs(SEGMENTATION))
+    assert "odd" not in str(run.logs(OPTICAL_FLOW)) and "WARNING warning: the labels are odd" in served.logs()[-1]
     assert str(run.logs()).count("upside down") == served.logs()[-1].count("upside down") == 1
-    completed = dict.fromkeys((CLIPS, OPTICAL_FLOW, PAGE), "COMPLETED")
-    assert {name: state_of(stage) for name, stage in stages.items()} == {**completed, SEGMENTATION: "FAILED"}
-
-    def clips() -> dict[str, tuple[str, int]]:
-        return {name: (state_of(task), task.run_count) for name, task in Run(stages[SEGMENTATION].id).tasks().items()}
-
-    # Only the unexpected error is tried again.
-    wait_for(lambda: clips() == {"one": ("COMPLETED", 1), "two": ("FAILED", 1), "three": ("COMPLETED", 2)}, 60, clips)
 
 
 @pytest.mark.server
@@ -131,13 +129,16 @@ def test_a_dry_run_changes_nothing_and_a_recomputation_counts_unusable_videos(se
         served.raw(one="1", broken="unusable")
         settings, dry = params.read_text(), start(dry=True, recompute="optical_flow")
         assert (dry.final_state().name, dry.state().message) == ("DryRun", "5 stages would run")
-        assert "broken.txt is new" in str(dry.logs()) and params.read_text() == settings and not dry.stages()
+        assert "broken.txt is new" in str(dry.logs()) and params.read_text() == settings and not dry.tasks()
 
         run = start(recompute="optical_flow")
         summary = f"5 stages ran, 0 were up to date; 1 video left out, see data/{DATASET}/clips/left_out.csv"
         assert (run.final_state().name, run.state().message) == ("Completed", summary)
-        assert run.table()[2]["clips"].startswith("1 computed, 0 reused") and summary in served.logs()[-1]
-        assert Run(run.stages()[CLIPS].id).tasks()["broken"].state_name == "Unusable"
+        run.wait_for_states({CLIPS: "ClipsLeftOut", OPTICAL_FLOW: "Completed"})
+        assert (
+            run.tasks()[OPTICAL_FLOW].state.message.startswith("1 computed, 0 reused") and summary in served.logs()[-1]
+        )
+        wait_for(lambda: (logging.WARNING, "left out: broken.txt: is no video") in run.logs(CLIPS), 60, run.logs)
     finally:
         params.write_text(before)
 
@@ -162,7 +163,7 @@ def test_runs_wait_for_all_others_of_their_dataset_and_can_be_cancelled(served: 
     _, errors = repro.communicate()
     assert repro.returncode == 0, errors
     assert waiting.final_state().is_completed() and waiting.name() == f"preprocess {DATASET}"
-    assert not {CLIPS, SEGMENTATION, OPTICAL_FLOW, TRAINING_DATA} & set(waiting.stages())  # DVC has run them all
+    waiting.wait_for_states(dict.fromkeys(GRAPH.keys() - {PAGE}, "Cached"))  # DVC has run these
 
 
 @pytest.mark.server
@@ -173,13 +174,10 @@ def test_a_run_that_is_killed_before_its_first_heartbeat_is_shown_as_crashed(end
 @pytest.mark.server
 @pytest.mark.parametrize("name", ENDINGS)
 def test_the_ui_shows_how_a_run_and_its_stage_have_ended(ended: dict[str, Run], name: str) -> None:
-    run, states = ended[name], ENDINGS[name][1]
-    wait_for(lambda: (state_of(run), state_of(run.stages()[CLIPS])) == states)
-    if "CANCELLED" in states:
-        stage = Run(run.stages()[CLIPS].id)
-        assert {state_of(task) for task in (*run.tasks().values(), stage.tasks()["slow"])} == {"CANCELLED"}
-        assert not [message for _, message in run.logs() + stage.logs() if "Traceback" in message]
-        assert run.table()[0]["result"] == "cancelled"
+    run, state = ended[name], ENDINGS[name][1]
+    run.wait_for_states({CLIPS: state})
+    assert run.final_state().name == state and not any("Traceback" in message for _, message in run.logs())
+    assert [name for name, task in run.tasks().items() if task.start_time] == [CLIPS], "no waiting stage has started"
 
 
 @pytest.mark.server
@@ -191,10 +189,13 @@ def test_the_ui_shows_how_a_run_and_its_stage_have_ended(ended: dict[str, Run], 
     ],
 )
 def test_a_missing_data_set_fails_with_a_one_line_message(
-    project: Project, monkeypatch: pytest.MonkeyPatch, dataset: str, message: str
+    server: Server, project: Project, dataset: str, message: str
 ) -> None:
-    monkeypatch.chdir(project.root)
-    state = preprocess.fn(dataset)
+    project.variables = server.project.variables
+    script = f"from flows.deployments import preprocess; preprocess({dataset!r}, return_state=True)"
+    (project.root / "script.py").write_text(script)
+    assert project.run("runpy", "script").returncode == 0
+    state = newest()[0].state
     assert state.is_failed() and message in state.message and "\n" not in state.message
 
 
@@ -224,17 +225,50 @@ def test_sigterm_of_vid2vid_run_is_shown_as_cancelled(served: Project) -> None:
     assert "out of memory" not in said
     assert_ended(running)
     assert "Interrupted by SIGTERM after" in served.logs()[-1]
-    with get_client(sync_client=True) as client:
-        newest_first = client.read_flow_runs(sort=FlowRunSort.EXPECTED_START_TIME_DESC)
-    state = next(run.state for run in newest_first if run.name == CLIPS)
-    assert (state.name, state.message) == ("Cancelled", "Interrupted by SIGTERM; finished work is kept")
+    run = Run(newest()[0].id)
+    assert (run.state().name, run.state().message) == ("Cancelled", "Interrupted by SIGTERM; finished work is kept")
+    run.wait_for_states({CLIPS: "Cancelled"})
+
+
+@pytest.mark.server
+def test_vid2vid_run_is_one_flow_run_unless_it_has_nothing_to_do(served: Project) -> None:
+    served.raw(one="for one flow run")
+    before = newest()[0].id
+    done = served.run_up_to("dataset")
+    assert done.returncode == 0 and "flow run" not in (done.stdout + done.stderr).lower(), done.stderr
+    run, earlier = newest(2)
+    assert (run.name, run.state_name, run.run_count, earlier.id) == (f"run {DATASET}", "Completed", 1, before)
+    stages = {stage: inputs for stage, inputs in GRAPH.items() if stage != PAGE}
+    Run(run.id).wait_for_states(dict.fromkeys(stages, "Completed"))
+    assert Run(run.id).graph() == stages and f"{CLIPS}: 1 computed" in str(Run(run.id).logs(CLIPS))
+
+    profiling = {"PYTHONPROFILEIMPORTTIME": "1", fork_server.ADDRESS: ""}
+    imports = Project(served.root, served.variables | profiling).run_up_to("dataset").stderr
+    assert "flows.driver" in imports and "prefect" not in imports and newest()[0].id == run.id
+
+
+@pytest.mark.server
+def test_the_stages_of_one_dvc_repro_share_a_tag(server: Server, project: Project) -> None:
+    shared = []
+    for experiment in ({}, {"DVC_EXP_NAME": "wider"}):
+        project.variables = server.project.variables | experiment
+        project.raw(one=str(experiment))
+        assert project.run("dvc", "repro", SEGMENTATION).returncode == 0
+        last, first = newest(2)
+        assert [(run.name, run.state_name) for run in (first, last)] == [
+            (CLIPS, "Completed"),
+            (SEGMENTATION, "Completed"),
+        ]
+        assert set(first.tags) == set(last.tags)
+        shared += set(first.tags) - {environment.TAG, f"dataset:{DATASET}"}
+    assert re.fullmatch(r"repro:[\d-]+ experiment:wider", " ".join(shared))
 
 
 @pytest.mark.server
 def test_a_trial_ends_in_a_state_that_triggers_no_training(monkeypatch: pytest.MonkeyPatch) -> None:
     findings = MagicMock(failures=[], summary=lambda: "No faults")
     monkeypatch.setattr("pipeline.engine.trial.command.run", lambda *_: findings)
-    state = _rehearse(["dataset"], DATASET, MagicMock(cancelled=Event()))
+    state = _rehearse(["dataset"], DATASET, MagicMock())
     assert state.is_completed() and state.name == "Trial" and state.name in FINAL_STATES
 
 

@@ -1,5 +1,6 @@
 """The project's server refuses everybody without its password, and that password goes to no other server."""
 
+import asyncio
 import json
 import os
 import re
@@ -10,6 +11,8 @@ from threading import Thread
 
 import httpx
 import pytest
+from prefect.events.clients import PrefectEventsClient
+from prefect.settings import temporary_settings
 from websockets import WebSocketException
 from websockets.sync.client import connect
 
@@ -116,9 +119,14 @@ def test_a_run_sends_nothing_to_the_port_after_the_server_has_stopped(here, othe
     url, received = other_server
     with own_server.recording() as record:
         record(OWN | {API_URL: url})
-        assert "refuses the password" in connection.check(environment.select_server())
+        with temporary_settings({"api.url": environment.select_server()}):
+            assert "refuses the password" in connection.check()
     received.clear()
-    assert "no Prefect server answers" in connection.check(url) and not received
+    with temporary_settings({"api.url": url}):
+        assert "no Prefect server answers" in connection.check()
+        with pytest.raises(OSError):
+            asyncio.run(PrefectEventsClient(reconnection_attempts=0).__aenter__())
+    assert not received
 
 
 @pytest.mark.server

@@ -1,6 +1,7 @@
 """Threads stand for runs: file locks also exclude each other within a process."""
 
 import subprocess
+import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -15,7 +16,6 @@ from flows.scheduler import Scheduler
 from flows.stage_locks import DVC_TMP, Busy, FilesInUse
 from pipeline import paths
 from pipeline.engine.targets import Target
-from pipeline.errors import Interrupted
 from pipeline.params.file import load
 from tests.conftest import REPOSITORY
 
@@ -32,24 +32,21 @@ def empty_project(tmp_path, monkeypatch):
     DVC_TMP.mkdir(parents=True)
 
 
-def display_that(on_waiting):
-    """Returns a display that calls the function with what its run waits for."""
-    return Mock(cancelled=Event(), show_waiting=lambda _, holder: holder and on_waiting(holder))
+def taking_turn(deployment, on_waiting=pytest.fail, dataset="mine"):
+    return run_queue.taking_turn(dataset, deployment, "id", lambda holder: holder and on_waiting(holder))
 
 
 def obstacle(dataset="mine"):
     """Returns what a deployment waits for, and cancels it."""
-    seen = []
-    display = display_that(lambda holder: (seen.append(holder), display.cancelled.set()))
     try:
-        with run_queue.taking_turn(dataset, "preprocess/mine", display):
+        with taking_turn("preprocess/mine", sys.exit, dataset):
             return None
-    except Interrupted:
-        return seen[0]
+    except SystemExit as stop:
+        return stop.code
 
 
 def test_a_deployment_waits_for_other_runs_of_its_dataset_only():
-    with run_queue.taking_turn("mine", "train/mine", display_that(pytest.fail)):
+    with taking_turn("train/mine"):
         assert (obstacle(), obstacle("other")) == ("a run of train/mine", None)
     with run_queue.registered("mine", "vid2vid run"):
         assert obstacle().startswith("vid2vid run, process ")
@@ -60,12 +57,12 @@ def test_deployments_begin_in_order_and_after_a_command_that_came_later():
     begun = []
 
     def deploy(name, is_waiting, holders):
-        with run_queue.taking_turn("mine", name, display_that(lambda holder: (holders.add(holder), is_waiting.set()))):
+        with taking_turn(name, lambda holder: (holders.add(holder), is_waiting.set())):
             begun.append(name)
 
     holders = set()
     with ThreadPoolExecutor() as threads, ExitStack() as command:
-        with run_queue.taking_turn("mine", "running", display_that(pytest.fail)):
+        with taking_turn("running"):
             for name in "abc":
                 threads.submit(deploy, name, is_waiting := Event(), holders)
                 assert is_waiting.wait(60)
@@ -105,15 +102,16 @@ def test_only_the_same_gpus_exclude_each_other(monkeypatch):
             pass
 
 
-def scheduler_of(display, monkeypatch):
+def scheduler_of(on_wait, monkeypatch):
     monkeypatch.setattr("flows.scheduler.uses_gpus", lambda *_: True)
     monkeypatch.setattr("flows.scheduler.table", Mock(rerun_message=lambda _: ""))
     monkeypatch.setattr("flows.scheduler.stage_outputs", Mock())
     monkeypatch.setattr(Target, "reads", lambda *_: [])
-    prepared = MagicMock(steps=[Mock(target=Target("train", "mine"))], all_params=Mock(machine=MACHINE))
+    target = Target("train", "mine")
+    prepared = MagicMock(targets=[target], steps=[Mock(target=target)], all_params=Mock(machine=MACHINE))
     prepared.running().__exit__.return_value = False
     prepared.run_stage.return_value.failed = []
-    return Scheduler(prepared, deployment=display), prepared
+    return Scheduler(prepared, on_wait), prepared
 
 
 def test_a_deployment_waits_for_the_scan_the_gpus_and_the_files_without_a_limit(monkeypatch):
@@ -126,7 +124,7 @@ def test_a_deployment_waits_for_the_scan_the_gpus_and_the_files_without_a_limit(
             if holder.startswith("GPU"):
                 other_dataset.close()
 
-        scheduler, prepared = scheduler_of(display_that(on_waiting), monkeypatch)
+        scheduler, prepared = scheduler_of(lambda holder: holder and on_waiting(holder), monkeypatch)
         prepared.record_scans.side_effect = [FilesInUse("the scan"), None]
         prepared.run_stage.side_effect = [*(FilesInUse("files") for _ in range(1100)), prepared.run_stage.return_value]
         scheduler.run()

@@ -1,4 +1,4 @@
-"""The runner, without a server or processes."""
+"""The runner, without processes."""
 
 import asyncio
 from datetime import UTC, datetime
@@ -7,19 +7,19 @@ from unittest.mock import AsyncMock, Mock, call
 from uuid import uuid4
 
 import pytest
+from prefect.runner._process_manager import ProcessManager
 
 from flows import run_queue
 from flows.runner import ProjectRunner
+from pipeline.runtime import torchrun
 
 
 @pytest.fixture
 def runner(tmp_path, monkeypatch):
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    monkeypatch.setattr("flows.runner.KILL_SECONDS", 0.0)
     monkeypatch.setattr(run_queue, "has_ticket", lambda _: False)
     runner = ProjectRunner(query_seconds=1)
     runner._process_manager = SimpleNamespace(_process_map={})
-    runner.astop = AsyncMock()
     return runner
 
 
@@ -72,6 +72,7 @@ def test_a_run_that_is_starting_during_the_stop_is_signalled(runner, capsys):
 
 def test_runs_that_outlast_the_stop_are_killed_without_the_api(runner, monkeypatch):
     clock = iter([0, 0, 60, 121])
+    monkeypatch.setattr(run_queue, "has_ticket", lambda _: True)
     monkeypatch.setattr("flows.runner.time", SimpleNamespace(monotonic=lambda: next(clock)))
     runs = Mock()
     runner._process_manager._process_map |= {"running": runs.running, "waiting": runs.waiting}
@@ -83,3 +84,25 @@ def test_runs_that_outlast_the_stop_are_killed_without_the_api(runner, monkeypat
         call.waiting.hard_kill(),
     ]
     assert not runner._process_manager._process_map  # Prefect would ask the API about each
+
+
+def test_runs_that_have_saved_get_only_seconds_to_report_their_end(runner, monkeypatch):
+    clock = iter([0, 0, 1, 12])
+    monkeypatch.setattr("flows.runner.time", SimpleNamespace(monotonic=lambda: next(clock)))
+    runner._process_manager._process_map["saved"] = process = Mock()
+    assert asyncio.run(runner.stop_runs()) == ["saved"]
+    assert process.mock_calls == [call.graceful_kill(), call.hard_kill()]
+
+
+@pytest.mark.server
+def test_a_cancelled_run_has_time_to_save_although_another_user_has_prefects_folder(server, tmp_path, monkeypatch):
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    (tmp_path / "runner_storage").touch()  # no folder can be made in it, as in one of another user
+    monkeypatch.setattr(ProcessManager, "kill", kill := AsyncMock())
+
+    async def cancel():
+        async with ProjectRunner(query_seconds=1) as runner:
+            await runner._cancellation_manager._process_manager.kill("run", grace_seconds=30)
+
+    asyncio.run(cancel())
+    assert kill.await_args.args[1] > torchrun.SAVE_SECONDS

@@ -16,7 +16,7 @@ from pipeline.__main__ import main
 from pipeline.errors import InputError
 from tests.flows.conftest import Server
 from tests.flows.deployment_run import Run
-from tests.flows.tiny_project import DATASET, IN_CATALOG
+from tests.flows.tiny_project import DATASET, IN_CATALOG, NOT_OF_PAPER
 from tests.support.clone import free_port, server_answers
 from tests.support.processes import assert_ended, wait_for
 
@@ -67,9 +67,10 @@ def test_the_watcher_survives_errors_and_prints_each_once(
 
 @pytest.mark.server
 def test_the_server_prints_where_the_password_is_the_address_of_the_ui_and_a_command(server: Server) -> None:
-    password, address, command, *_ = server.printed.read_text().splitlines()
+    password, address, reports, command, *_ = server.printed.read_text().splitlines()
     assert password == f"The password of the UI and the reports is in {server.project.root}/.prefect/password"
     assert address == f"Starting Prefect, which takes a minute or two. Its UI: {server.url}"
+    assert reports == f"The reports are at http://127.0.0.1:{httpx.URL(server.url).port + 1}/"
     assert command == (  # the server's own terminal has another PREFECT_API_URL
         "Ready. In another terminal: "
         f"PREFECT_API_URL={server.url}/api prefect deployment run preprocess/{DATASET} --watch"
@@ -117,6 +118,7 @@ def test_each_data_set_has_its_own_deployments_even_if_it_is_added_later(server:
         for flow in ("preprocess", "train", "evaluate")
         for name in (DATASET, IN_CATALOG)
     )
+    assert not found(f"preprocess/{NOT_OF_PAPER}").is_success
     for flow in ("preprocess", "train", "evaluate"):
         parameters = found(f"{flow}/{DATASET}").json()["parameter_openapi_schema"]["properties"]
         assert all(parameter.get("description") for parameter in parameters.values())

@@ -24,7 +24,7 @@ def test_a_stage_runs_without_prefect_if_no_server_answers(project: Project) -> 
     project.variables[environment.API_URL] = "http://127.0.0.1:1/api"
     clips = project.stage("clips")
     assert clips.returncode == 0 and "1 computed, 0 reused, 0 failed" in clips.stdout
-    assert f"no Prefect server answers at http://127.0.0.1:1/api: clips@{DATASET} runs without it\n" in clips.stderr
+    assert f"no Prefect server answers at http://127.0.0.1:1/api: clips@{DATASET} continues\n" in clips.stderr
 
 
 STAGE = """

@@ -1,16 +1,13 @@
 """Prefect servers with a password: one that somebody else has started, and our own on PostgreSQL."""
 
 import json
-import logging
 import shutil
 import signal
 import subprocess
 import time
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from unittest.mock import Mock, create_autospec
-from uuid import uuid4
 
 import httpx
 import psutil
@@ -18,18 +15,16 @@ import pytest
 from prefect.client.orchestration import SyncPrefectClient
 from prefect.client.schemas.filters import DeploymentFilter
 from prefect.settings import Settings
-from prefect.states import Completed, Scheduled
+from prefect.states import Scheduled
 from websockets import ConnectionClosed
 from websockets.sync.client import connect
 
 from flows import environment
 from flows.run_deployments import POLL_SECONDS
-from flows.run_display import RunDisplay
 from flows.run_queue import TICKETS
-from flows.stage_flow import StageDisplay
 from tests.at_start import fork_server
 from tests.flows.deployment_run import wait_for_slow_clip, write_slow_clip
-from tests.flows.tiny_project import DATASET, IN_CATALOG, Project
+from tests.flows.tiny_project import DATASET, IN_CATALOG, NOT_OF_PAPER, Project
 from tests.support.clone import free_port, server_answers
 from tests.support.postgresql import postgresql  # noqa: F401
 from tests.support.processes import assert_ended, wait_for
@@ -113,8 +108,8 @@ def test_deployments_are_served_there_and_its_end_costs_only_the_display(project
     (project.root / "go").touch()
     assert stage.wait(60) == 0 and "2 computed" in printed()
     during_run, _, summary = printed().partition("Warnings:")
-    assert during_run.count("runs without it") == summary.count("runs without it") == 1
-    assert "Traceback" not in printed()
+    assert during_run.count("no Prefect server answers") == summary.count("no Prefect server answers") == 1
+    assert "Traceback" not in printed() and "prefect" not in printed()
 
 
 @pytest.mark.server
@@ -131,14 +126,14 @@ def test_a_server_on_postgresql_survives_a_kill_and_an_outage_and_stops_its_runs
         assert "Ready" in printed() and "dummy-secret" not in printed(), printed()
         return serving, printed
 
-    serving, printed = serve("--only", IN_CATALOG)
+    serving, printed = serve("--only", NOT_OF_PAPER)
     command = printed().partition("terminal: ")[2].partition(" --watch")[0]
     assert not list((tmp_path / "home").glob("*.db")) and not (project.root / ".prefect/password").exists()
     assert httpx.post(f"{url}/deployments/filter").status_code == httpx.get(reports).status_code == 401
     assert httpx.get(reports, auth=tuple(password.split(":"))).is_success
     client = SyncPrefectClient(url, auth_string=password)
-    assert [deployment.name for deployment in client.read_deployments()] == 3 * [IN_CATALOG]
-    deployment = client.read_deployment_by_name(f"preprocess/{IN_CATALOG}").id  # its runs end at once
+    assert [deployment.name for deployment in client.read_deployments()] == 3 * [NOT_OF_PAPER]
+    deployment = client.read_deployment_by_name(f"preprocess/{NOT_OF_PAPER}").id  # its runs end at once
     schedule = command.replace("deployment run", "deployment schedule create") + " --interval 86400"
     subprocess.run(schedule, shell=True, check=True, cwd=project.root, env=environment.variables(**project.variables))
     paused = {"schedule": {"cron": "0 2 * * *"}, "active": False, "parameters": {"trial": True}}
@@ -147,6 +142,10 @@ def test_a_server_on_postgresql_survives_a_kill_and_an_outage_and_stops_its_runs
     edits = {"parameters": stored.parameters | {"recompute": "clips"}, "tags": [*stored.tags, "nightly"]}
     edits |= {"description": f"Ask first.\n\n{stored.description}", "concurrency_limit": 2}
     client.request("PATCH", f"/deployments/{deployment}", json=edits)
+
+    obsolete = {"parameters": {"dataset": "old"}, "description": stored.description}
+    client.create_deployment(stored.flow_id, "old", **obsolete)
+    client.create_deployment(stored.flow_id, "nightly-old", parameters={"dataset": "old"})
 
     def edited():
         now = client.read_deployment(deployment)
@@ -159,6 +158,8 @@ def test_a_server_on_postgresql_survives_a_kill_and_an_outage_and_stops_its_runs
     project.variables["PREFECT_CLIENT_MAX_RETRIES"] = "0"  # its retries would hide a short outage
     serving, printed = serve()
     assert edited() == before and before[:4] == tuple(edits.values()) and len(before[4]) == 2
+    names = {deployment.name for deployment in client.read_deployments()}
+    assert names == {DATASET, IN_CATALOG, NOT_OF_PAPER, "nightly-old"}
     planned_runs = partial(client.read_flow_runs, deployment_filter=DeploymentFilter(id={"any_": [deployment]}))
     wait_for(planned_runs, 120)
     run = planned_runs()[0].id
@@ -171,11 +172,14 @@ def test_a_server_on_postgresql_survives_a_kill_and_an_outage_and_stops_its_runs
         with suppress(ConnectionClosed):
             list(events)
     assert "dummy-secret" not in (tmp_path / "home/server.log").read_text() + "".join(project.logs())
-    check_outage_and_stop(project, client, postgresql, serving, printed)
+    check_outage_and_stop(project, client, postgresql, serving, printed, serve)
 
 
-def check_outage_and_stop(project, client, database, serving, printed):
-    """Three runs are ordered at once, and the last would change the settings. The database stops during the first."""
+def check_outage_and_stop(project, client, database, serving, printed, serve):
+    """Three runs are ordered at once, and the last would change the settings. The database stops during the first.
+
+    It is down again when the server stops.
+    """
     write_slow_clip(project)
     settings, deployment = (project.root / "params.yaml").read_text(), f"preprocess/{DATASET}"
     order = partial(client.create_flow_run_from_deployment, client.read_deployment_by_name(deployment).id)
@@ -198,94 +202,10 @@ def check_outage_and_stop(project, client, database, serving, printed):
             return {client.read_flow_run(run).state.name for run in runs}
 
     wait_for(lambda: states() == {"Running"}, message=printed)
+    database.stop()
     serving.terminate()
     assert serving.wait(100) == 0 and (project.root / "params.yaml").read_text() == settings
+    database.start()
+    serve()
     ids = ", ".join(f"'{run}'" for run in runs)
     assert database.query(f"SELECT DISTINCT state_name FROM flow_run WHERE id IN ({ids})") == ["Cancelled"], printed()
-
-
-def show_whole_stage(url: str) -> None:
-    display = StageDisplay("clips", "a", url)
-    display.start()
-    display.finish(Completed())
-
-
-@pytest.mark.parametrize(
-    "response", [httpx.Response(503, json={"exception_message": "Service Unavailable"}), httpx.Response(429)]
-)
-def test_a_busy_server_still_learns_how_a_stage_has_ended(monkeypatch, capsys, response):
-    request = httpx.Request("POST", "http://127.0.0.1:1/api")
-    busy = httpx.HTTPStatusError("", request=request, response=response)
-    monkeypatch.setattr(StageDisplay, "_create", Mock(side_effect=[busy, busy, None]))
-    monkeypatch.setattr(StageDisplay, "_set_state", set_state := Mock())
-    show_whole_stage(str(request.url))
-    assert [call.args[0].name for call in set_state.call_args_list] == [
-        "Running",
-        "Completed",
-    ] and not capsys.readouterr().err
-
-
-def test_a_proxy_without_its_server_is_not_waited_for(monkeypatch, capsys):
-    request = httpx.Request("POST", "http://127.0.0.1:1/api")
-    gone = httpx.HTTPStatusError("", request=request, response=httpx.Response(503, text="no healthy upstream"))
-    monkeypatch.setattr(
-        StageDisplay, "_create", create := Mock(side_effect=[gone, gone, ValueError("the test is over")])
-    )
-    show_whole_stage(str(request.url))
-    assert create.call_count == 2 and "answers with the status 503" in capsys.readouterr().err
-
-
-def test_stages_that_ran_during_an_outage_keep_their_arrow(monkeypatch):
-    client = create_autospec(SyncPrefectClient, instance=True)
-    client.create_flow_run.return_value.id = uuid4()
-    client.hello.side_effect = client.create_flow_run.side_effect = httpx.ConnectError("refused")
-    monkeypatch.setattr("flows.connection.client", lambda url: nullcontext(client))
-    url = "http://127.0.0.1:1/api"
-    parent = RunDisplay("train a", url, uuid4())
-    stages = [StageDisplay(stage, "a", url, parent) for stage in ("clips", "edges")]
-    for stage in stages:
-        stage.start()
-        stage.finish(Completed())
-    client.hello.side_effect = client.create_flow_run.side_effect = None
-    assert all(stage.wait_until_sent(30) for stage in stages)
-    [request] = (call.kwargs for call in client.create_task_run.call_args_list if call.kwargs["name"] == "edges@a")
-    assert [earlier.id for earlier in request["task_inputs"]["wait_for"]] == [stages[0].flow_run]
-
-
-def test_a_refused_update_does_not_keep_the_end_from_being_shown(monkeypatch):
-    request = httpx.Request("PATCH", "http://127.0.0.1:1/api")
-    deleted = httpx.HTTPStatusError("", request=request, response=httpx.Response(404))
-    monkeypatch.setattr(RunDisplay, "_poll", Mock())
-    monkeypatch.setattr(RunDisplay, "_set_state", set_state := Mock())
-    display = RunDisplay("train a", str(request.url), uuid4())
-    display.show(Mock(side_effect=deleted))
-    display.start()
-    display.finish(Completed())
-    assert set_state.call_args.args[0].is_completed()
-
-
-@pytest.fixture
-def send_log(monkeypatch):
-    """Returns a function that logs a message in a display, and returns the record that the server gets."""
-    monkeypatch.setattr(RunDisplay, "_poll", Mock())
-    monkeypatch.setattr(SyncPrefectClient, "create_logs", create_logs := Mock())
-
-    def send(display, message):
-        display.emit(logging.makeLogRecord({"msg": message, "levelno": logging.INFO}))
-        display.start()
-        display.finish()
-        (sent,) = create_logs.call_args.args[0]
-        return sent
-
-    return send
-
-
-def test_a_long_log_record_is_truncated(send_log):
-    sent = send_log(RunDisplay("train a", "http://127.0.0.1:1/api", uuid4()), "a" + "ä" * 1_000_000)
-    assert len(sent.model_dump_json().encode()) < 25_000 and sent.message.endswith("ää [truncated]")
-
-
-def test_a_display_survives_a_new_logging_configuration(send_log):
-    display = RunDisplay("train a", "http://127.0.0.1:1/api", uuid4())
-    display.close()  # logging.config.dictConfig, which Dask calls, closes all handlers
-    assert send_log(display, "hello").message == "hello"

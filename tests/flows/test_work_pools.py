@@ -150,6 +150,7 @@ def test_a_synced_run_outlives_its_worker_and_is_superseded(server, project, cli
     assert run.final_state().name == "Superseded", run.logs()
     assert "Superseded after" in project.logs()[-1] and "results/" in sh(tmp_path / "origin", "git branch")
     pull, clips, labels, optical_flow, dataset, page, push = (f"{name}@{DATASET}" for name in ("pull", *STAGES, "push"))
+    run.wait_for_states({push: "Completed"})
     assert run.graph() == {
         pull: set(),
         clips: {pull},

@@ -8,6 +8,7 @@ Each text file is a clip. Its text can make a stage wait or fail:
     unusable    `clips` raises BadFootage
     bad         `segmentation` raises InputError
     unlucky     `segmentation` raises RuntimeError, but only the first time
+    broken      `segmentation` raises RuntimeError
     odd ...     `segmentation` gives a notice with a warning, and a warning of Python
 
 So can a file in the project:
@@ -65,6 +66,8 @@ def segmentation(clips: Path, context: StageContext) -> None:
     if text.startswith("odd"):
         notice("warning: the labels are odd\nin two lines")
         warnings.warn("an old function", FutureWarning, stacklevel=1)
+    if text == "broken":
+        raise RuntimeError("a lasting error")
     if text == "unlucky" and not Path("attempted").exists():
         Path("attempted").touch()
         raise RuntimeError("a temporary error")

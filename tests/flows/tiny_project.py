@@ -15,7 +15,7 @@ from pipeline import paths
 from pipeline.preprocessing.clips import raw_files
 from tests.conftest import AT_START, REPOSITORY
 
-DATASET, IN_CATALOG = "tiny-street", "famous-street"
+DATASET, IN_CATALOG, NOT_OF_PAPER = "tiny-street", "cityscapes", "famous-street"
 
 STAGES = {
     "clips": ["data/${key}.files.csv"],
@@ -119,6 +119,6 @@ def _write_params(path: Path) -> None:
     source |= {"frames_per_second": None, "scene_threshold": None, "splits": None}
     entry = {name: {} for name in sections} | {"source": source, "segmentation": {"weights_from": DATASET}}
     entry["segmentation_model"] = {"architecture": None}
-    values |= {"datasets": {DATASET: entry}, "catalog": {IN_CATALOG: deepcopy(entry)}}
+    values |= {"datasets": {DATASET: entry}, "catalog": {IN_CATALOG: deepcopy(entry), NOT_OF_PAPER: deepcopy(entry)}}
     values["machine"]["workers"] = 2
     yaml.dump(values, path)

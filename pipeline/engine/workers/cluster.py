@@ -61,7 +61,7 @@ class ClusterRun:
 
 
 def compute_all(
-    jobs: list[Job], machine: params.Machine, on_start: pool.OnStart, is_cancelled: Callable[[], bool] = lambda: False
+    jobs: list[Job], machine: params.Machine, is_cancelled: Callable[[], bool] = lambda: False
 ) -> Generator[Outcome, None, None]:
     """Yields the outcomes in the order in which the jobs end. If a worker is killed, Dask gives its jobs to others."""
     folder = jobs[0].store.temporary
@@ -69,7 +69,6 @@ def compute_all(
     variables = {name: value for name, value in os.environ.items() if name.startswith("V2V_") or name == "DVC_ROOT"}
     with NamedTemporaryFile(dir=folder) as marker, _client(pool.num_workers(jobs, machine)) as client:
         run = ClusterRun(machine, Path.cwd(), Path(marker.name), variables, _code_hash())
-        client.subscribe_topic(run.marker.name, lambda event: on_start(event[1]))
         client.subscribe_topic(run.notices, lambda event: notice(event[1]))
         job_of = {
             client.submit(partial(_compute, job, run), key=f"{job.stage.name}-{job.key}-{run.marker.name}"): job
@@ -200,7 +199,7 @@ class _ThreadWorker(threading.local):
             self.run = run
         try:
             attempt = partial(self.worker.compute, run.machine.stall_seconds, self._is_cancelled)
-            return self.retries.run(attempt, job, partial(dask_worker.log_event, run.marker.name))
+            return self.retries.run(attempt, job)
         finally:
             self.closing = _IdleTimer(IDLE_SECONDS, self.worker.close)
             self.closing.start()

@@ -19,19 +19,17 @@ from pipeline.runtime.machine_variables import setting_name
 
 
 class Observer:
-    """Receives the events of a stage, and ignores them. flows/ has a subclass that shows them in the Prefect UI."""
+    """Keeps the progress of a stage, for the Prefect UI, and tells the stage when it is cancelled."""
 
     def __init__(self, run_cancelled: Event | None = None) -> None:
         self._run_cancelled = run_cancelled or Event()
+        self.jobs: list[Job] = []
+        self.finished: list[str] = []
+        """The names of the jobs that have ended."""
 
     def planned(self, jobs: list[Job]) -> None:
         """Is called with the jobs that will be computed."""
-
-    def started(self, name: str) -> None:
-        """Is called before each attempt at a job, from any thread."""
-
-    def ended(self, outcome: Outcome) -> None:
-        """Is called after the last attempt at a job."""
+        self.jobs += jobs
 
     def is_cancelled(self) -> bool:
         """Returns whether the stage is to end without its remaining jobs."""
@@ -53,7 +51,7 @@ def compute(
         waiting = {outcome.name: outcome.subjobs for outcome in outcomes if outcome.subjobs}
         ended |= {outcome.name: outcome for outcome in outcomes if not outcome.subjobs}
         for failure in _compute_subjobs(waiting, machine, observer):
-            observer.ended(failure)
+            observer.finished.append(failure.name)
             ended[failure.name] = failure
     return [ended[name] for name in sorted(ended)]
 
@@ -88,7 +86,7 @@ def _compute(
             outcomes.append(outcome)
             if outcome.subjobs:
                 continue
-            observer.ended(outcome)
+            observer.finished.append(outcome.name)
             if outcome.trace:
                 _write_traceback(tracebacks, outcome)
             num_bad += outcome.is_bad_footage
@@ -109,7 +107,7 @@ def start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Gener
     if machine.task_runner == "dask" and not stays_here:
         from pipeline.engine.workers import cluster  # Dask is optional
 
-        return cluster.compute_all(jobs, machine, observer.started, observer.is_cancelled)
+        return cluster.compute_all(jobs, machine, observer.is_cancelled)
     if machine.task_runner != "dask" and (address := os.environ.get("DASK_SCHEDULER_ADDRESS")):
         progress.notice(
             f"warning: the Dask cluster at {address} is not used, because {setting_name('task_runner')} is "
@@ -120,7 +118,7 @@ def start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Gener
         require(max(process.local_world_size, min(machine.devices, pool.num_workers(jobs, machine))))
     if jobs[0].uses_gpu and machine.workers < min(machine.devices, len(jobs)):
         progress.notice(f"only {machine.workers} of {machine.devices} GPUs have a worker: raise machine.workers")
-    return pool.compute_all(jobs, machine, observer.started, observer.is_cancelled)
+    return pool.compute_all(jobs, machine, observer.is_cancelled)
 
 
 def _write_traceback(folder: Path, outcome: Outcome) -> None:

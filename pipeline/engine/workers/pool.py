@@ -20,8 +20,6 @@ from pipeline.engine.workers.worker_process import Worker
 from pipeline.errors import Interrupted, prefix_name
 from pipeline.runtime import log, torchrun
 
-OnStart = Callable[[str], None]
-"""Is called with the name of a job before each attempt."""
 HEAD_START_SECONDS = 2.0
 """Workers that have not imported torch join a stage after this delay, because the import outlasts a short stage."""
 SHARE_SECONDS = 0.1
@@ -110,16 +108,16 @@ def num_idle_workers() -> int:
 
 
 def compute_all(
-    jobs: list[Job], machine: params.Machine, on_start: OnStart, is_cancelled: Callable[[], bool] = lambda: False
+    jobs: list[Job], machine: params.Machine, is_cancelled: Callable[[], bool] = lambda: False
 ) -> Generator[Outcome, None, None]:
     """Yields the outcomes in the order in which the jobs end."""
     if not jobs:
         return
     if computes_here(jobs, machine):
         retries = Retries()
-        yield from (retries.run(compute, job, on_start) for job in jobs)
+        yield from (retries.run(compute, job) for job in jobs)
         return
-    team, number = _Team(jobs, machine, on_start, is_cancelled), num_workers(jobs, machine)
+    team, number = _Team(jobs, machine, is_cancelled), num_workers(jobs, machine)
     with ThreadPoolExecutor(number) as threads:
         try:
             for rank in range(number):
@@ -133,11 +131,9 @@ def compute_all(
 class _Team:
     """The workers of a stage. Each is watched by a thread, which calls `work`."""
 
-    def __init__(
-        self, jobs: list[Job], machine: params.Machine, on_start: OnStart, is_cancelled: Callable[[], bool]
-    ) -> None:
+    def __init__(self, jobs: list[Job], machine: params.Machine, is_cancelled: Callable[[], bool]) -> None:
         self._first_job, self._waiting, self._stage_number = jobs[0], deque(jobs), next(_pool.stage_numbers)
-        self._machine, self._on_start, self._is_cancelled = machine, on_start, is_cancelled
+        self._machine, self._is_cancelled = machine, is_cancelled
         self._ended: SimpleQueue[Outcome | BaseException] = SimpleQueue()
         self._stopped, self._all_begun = Event(), Event()
         self._retries = Retries()
@@ -173,7 +169,7 @@ class _Team:
             if not self._waiting:
                 self._all_begun.set()
         attempt = partial(worker.compute, self._machine.stall_seconds, self._is_stopped)
-        self._ended.put(self._retries.run(attempt, job, self._on_start))
+        self._ended.put(self._retries.run(attempt, job))
         return True
 
     def _is_stopped(self) -> bool:
@@ -237,14 +233,12 @@ class Retries:
     def __init__(self) -> None:
         self._failures_in_a_row = 0
 
-    def run(self, attempt: Callable[[Job], Outcome], job: Job, on_start: OnStart) -> Outcome:
+    def run(self, attempt: Callable[[Job], Outcome], job: Job) -> Outcome:
         """Tries a sequence or a clip once more, unless the error is in the input. Training resumes in the next run."""
-        on_start(job.name)
         outcome = attempt(job)
         may_retry = job.stage.clip_by_clip and not job.is_trial and self._failures_in_a_row < MAX_FAILED_RETRIES
         if outcome.trace and may_retry:
             log.warn(f"trying again after this error: {prefix_name(job.name, outcome.problem)}")
-            on_start(job.name)
             outcome = attempt(job)
         self._failures_in_a_row = self._failures_in_a_row + 1 if outcome.trace else 0
         return outcome

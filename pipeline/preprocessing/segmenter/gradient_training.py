@@ -12,6 +12,7 @@ from pathlib import Path
 from statistics import fmean
 
 import numpy as np
+import pandas as pd
 import torch
 from jaxtyping import Float, Int64, UInt8
 from torch import Tensor
@@ -23,6 +24,7 @@ from pipeline.context import TrainingContext
 from pipeline.errors import InputError
 from pipeline.io.palettes import VOID
 from pipeline.io.torch_files import read_state, save_state
+from pipeline.io.training_status import StatusWriter
 from pipeline.params.preprocessing import DEEPLABV3
 from pipeline.preprocessing.segmenter import deeplabv3
 from pipeline.preprocessing.segmenter.examples import batch
@@ -57,7 +59,7 @@ def from_labels(seen: list[LabelledFrame], p: params.SegmentationModel, context:
     if context.trial:
         return _rehearse(seen, p, context.work, context.device, context.trial)
     segmenter = _new_segmenter(seen, p, context.device)
-    train(segmenter, seen, p, paths.training_state(context.work))
+    train(segmenter, seen, p, paths.training_state(context.work), context.watch)
     update_norms(segmenter, seen, p)
     return segmenter
 
@@ -85,8 +87,17 @@ def _new_segmenter(seen: list[LabelledFrame], p: params.SegmentationModel, devic
     return segmenter
 
 
-def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.SegmentationModel, state: Path | None) -> None:
-    """Trains `segmenter` in place. Resumes from the file `state` if it exists. None: nothing is saved."""
+def train(
+    segmenter: Segmenter,
+    seen: list[LabelledFrame],
+    p: params.SegmentationModel,
+    state: Path | None,
+    watch: Path | None = None,
+) -> None:
+    """Trains `segmenter` in place. Resumes from the file `state` if it exists. None: nothing is saved.
+
+    `watch`: the folder for the progress and the loss curve.
+    """
     network = segmenter.network.train()
     optimizer = OPTIMIZERS[p.optimizer](network.parameters(), lr=p.learning_rate)
     done = 0
@@ -104,7 +115,9 @@ def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.Segmentatio
     steps = range(done + 1, p.steps + 1)
     batches = map_in_threads(read, steps, min(GPU_READERS, share_of_cores()) if on_gpu else 1)
     unchecked: dict[int, Tensor] = {}
+    losses: list[tuple[int, float]] = []
     with delayed_signals() as signals, progress.Bar("segmentation_model", p.steps, done) as shown:
+        status = StatusWriter(watch, shown)
         for step, (rgb, channel) in zip(steps, batches, strict=True):
             torch.manual_seed(p.seed * 2**32 + step)  # for dropout
             optimizer.param_groups[0]["lr"] = p.learning_rate * (1 - (step - 1) / p.steps) ** POWER
@@ -118,11 +131,13 @@ def train(segmenter: Segmenter, seen: list[LabelledFrame], p: params.Segmentatio
             is_stopping = bool(signals)
             should_save = step % p.save_every == 0 or step == p.steps or is_stopping
             if should_save or not on_gpu:  # reading a loss waits for the GPU
-                shown.set_postfix_str(f"loss {_checked_mean(unchecked):.3f}", refresh=False)
+                losses.append((step, _checked_mean(unchecked)))
+                shown.set_postfix_str(f"loss {losses[-1][1]:.3f}", refresh=False)
                 unchecked.clear()
             if state and should_save:
                 save_state(state, {"step": step, "network": network.state_dict(), "optimizer": optimizer.state_dict()})
             shown.update()
+            status.write(lambda: pd.DataFrame(losses, columns=["step", "cross_entropy"]), at_once=is_stopping)
             if is_stopping:
                 break
 

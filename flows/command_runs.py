@@ -1,0 +1,73 @@
+"""Makes `vid2vid run` and a stage of DVC a flow run. The server never changes their result, and hardly delays them."""
+
+import logging
+import signal
+from collections.abc import Callable
+from concurrent.futures import Future
+from functools import partial
+from typing import Any
+
+from prefect import State, flow, tags
+from prefect.context import TagsContext
+from prefect.exceptions import Abort
+from prefect.settings import temporary_settings
+from prefect.task_runners import ThreadPoolTaskRunner
+
+from flows import connection, environment, tasks
+from flows.reporter import Reporter
+from flows.scheduler import Scheduler, StageEnding
+from pipeline.engine.runner import StageSummary
+from pipeline.engine.targets import Target
+from pipeline.engine.workers.dispatch import Observer
+from pipeline.runtime import progress
+
+PREFECT_LOGGERS = ("prefect", "prefect._internal", "EventsWorker", "APILogWorker")
+
+
+def run_stages(scheduler: Scheduler) -> None:
+    def work(reporter: Reporter) -> State[Any]:
+        tasks.run_stages(scheduler, reporter)
+        return tasks.final_state(scheduler)
+
+    dataset = scheduler.prepared.targets[0].dataset
+    if not _run_as_flow("run", f"run {dataset}", [f"dataset:{dataset}"], work, scheduler.threads):
+        scheduler.run()
+
+
+def run_stage(target: Target, run: Callable[[], StageSummary], observer: Observer, own_tags: list[str]) -> None:
+    """Calls `run` in a flow run, unless the server cannot start one."""
+    work = partial(tasks.show_stage, target, lambda: StageEnding.of(run()), observer)
+    _run_as_flow("stage", str(target), own_tags, work)
+
+
+def _run_as_flow(
+    name: str, title: str, own_tags: list[str], work: Callable[[Reporter], State[Any]], threads: int = 1
+) -> bool:
+    """Calls `work` in a flow run, and raises its exceptions. Returns False if the server could not start the run."""
+    on_sigterm, outcome = signal.getsignal(signal.SIGTERM), Future[None]()
+
+    @flow(name=name, flow_run_name=title, task_runner=ThreadPoolTaskRunner(threads), persist_result=False)
+    def command() -> State[Any]:
+        signal.signal(signal.SIGTERM, on_sigterm)
+        # A task with tags would ask the server for their concurrency limits.
+        with TagsContext(), Reporter().reporting() as reporter:
+            return tasks.capturing_errors(lambda: work(reporter), outcome)
+
+    _keep_prefect_off_the_terminal()
+    if not (problem := connection.check()):
+        try:
+            with temporary_settings(connection.IMPATIENT | {"client.max_retries": 1}), tags(environment.TAG, *own_tags):
+                command(return_state=True)
+        except (Exception, Abort) as error:
+            problem = connection.describe_error(error)
+    if problem:
+        progress.notice(f"{problem}: {title} continues", logging.WARNING)
+    if outcome.done():
+        outcome.result()
+    return outcome.done()
+
+
+def _keep_prefect_off_the_terminal() -> None:
+    logging.raiseExceptions = False  # Prefect would print each failed request for logs
+    for logger in map(logging.getLogger, PREFECT_LOGGERS):
+        logger.handlers, logger.propagate = [logging.NullHandler()], False
