@@ -67,7 +67,7 @@ class FaceForensics(VideoFiles):
     kind: Literal["faceforensics"]
     folders: Annotated[list[str], Field(min_length=1)] = ["."]  # noqa: RUF012  # pydantic copies it
     """Folders of original videos in `path`, with their subfolders.
-    Use only one of raw, c23 and c40: they have the same videos."""
+    Of a video that is in several of raw, c23 and c40, the least compressed one is used."""
     test_share: Fraction = 0.0
     """Fraction of the people for testing.
     A person is a group of `group_by`, or else the id in the file's name.

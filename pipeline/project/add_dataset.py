@@ -20,6 +20,7 @@ from pipeline.params.file import load
 from pipeline.params.sources import is_sampled
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import find_sequences
+from pipeline.preprocessing.clips.sources.dispatch import say_published_count
 from pipeline.project import (
     check_data,
     estimates,
@@ -95,6 +96,7 @@ def _say_what_was_found(entry: params.Entry, path: Path) -> None:
     videos = [sequence for sequence in sequences if sequence.is_video and sequence.files]
     images = f" and {with_unit(len(sequences) - len(videos), 'labelled image')}" if videos != sequences else ""
     log.say(f"{path} has {with_unit(len(videos), 'video')}{images}.")
+    say_published_count(entry.source, sequences)
     if videos:
         first, clips = raw_files.root(path) / videos[0].files[0], entry.clips
         header = video.estimate_properties(first) if isinstance(entry.source, params.VideoFiles) else None
@@ -185,6 +187,7 @@ def print_next_steps(name: str, choices: Choices, *, is_copy: bool = False) -> N
             if not (choices.storage or hashes_later):
                 notice_all(storage.notices(name, entry, sequences))
             sequences = copies.used
+            say_published_count(entry.source, sequences)
             if is_copy:
                 notice_all(check_data.file_warnings(entry, sequences, sizes))
             notice_all(check_data.split_warnings(name, entry, sequences, list(sizes), needs_tests=not only_dataset))

@@ -19,6 +19,7 @@ from pipeline.params.file import Params, load
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.clip_count import PlannedSequence, plan_sequences
 from pipeline.preprocessing.clips.sources import SourceSequence, cityscapes, find_sequences
+from pipeline.preprocessing.clips.sources.dispatch import say_published_count
 from pipeline.project import pair_checks, typed_entries
 from pipeline.runtime.graphs import reachable
 
@@ -91,6 +92,7 @@ def _check_files(dataset: str, all_params: Params, *, backends: bool) -> int:
     file_roles.show(entry, sequences, sorted(sizes))
     count = with_unit(len(sequences), "sequence")
     print(f"{count}, from {len(used)} of {len(sizes)} files" if sizes else count)
+    say_published_count(entry.source, sequences)
     if found.problems and found.can_be_left_out:
         print("A run continues without the sequences with these problems: see clips.max_left_out")
     sequence_checks.check_sequences(sequences, dataset, all_params)

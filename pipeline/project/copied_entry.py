@@ -13,9 +13,11 @@ from pipeline.io.annotations.street_palettes import better_palette
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.video.files import filter_videos
 from pipeline.params import yaml_file
+from pipeline.params.sources import has_stills
 from pipeline.preprocessing.clips import groups, published_splits, raw_files
 from pipeline.preprocessing.clips.given_maps import array_files
 from pipeline.preprocessing.clips.sources import cityscapes, paired
+from pipeline.preprocessing.clips.sources.dispatch import incomplete
 from pipeline.preprocessing.clips.sources.frames import group_by_sequence
 from pipeline.preprocessing.clips.sources.videos import footage_files
 from pipeline.preprocessing.clips.splits import TRAIN_ONLY
@@ -31,8 +33,6 @@ from pipeline.runtime.progress import notice
 Changes = dict[str, dict[str, Any]]
 """Section -> its new settings."""
 
-PAPER_CLIPS = 2975
-"""The training clips of Cityscapes, which the steps of its entry are made for."""
 USE_STILLS = "To train the generator on the labelled images of this download, use --like cityscapes-fast."
 
 
@@ -92,7 +92,8 @@ def cityscapes_settings(name: str, copied: params.Entry, path: Path) -> Changes:
         if cityscapes.DEMO_ZIP not in present:
             notice(f"Without {cityscapes.DEMO_ZIP}, the test clips are stills of val, whose motion is simulated.")
         return {}
-    if cityscapes.SEQUENCES_ZIP in present or not present & {cityscapes.IMAGES_ZIP, cityscapes.DEMO_ZIP}:
+    has_snippets = cityscapes.SEQUENCES_ZIP in present or cityscapes.has_moved_snippets(files)
+    if has_snippets or not present & {cityscapes.IMAGES_ZIP, cityscapes.DEMO_ZIP}:
         return {"source": {"single_images": False}} if copied.source.single_images else {}
     source = params.Cityscapes(kind="cityscapes", path=str(path), single_images=True)
     if cityscapes.DEMO_ZIP not in present:
@@ -111,13 +112,21 @@ def cityscapes_settings(name: str, copied: params.Entry, path: Path) -> Changes:
         f"Of these, {len(training)} are for training, and {len(videos) - len(training)} for testing.\n{USE_STILLS}"
     )
     if clips and not copied.source.single_images:  # otherwise, the steps are fitted already
-        share = float(f"{copied.train.step_share * min(1, clips / PAPER_CLIPS):.2g}")
+        share = float(f"{copied.train.step_share * min(1, clips / cityscapes.PUBLISHED):.2g}")
         changes["train"] = {"step_share": share}
         notice(
-            f"That gives {clips} training clips instead of {PAPER_CLIPS:,}. "
+            f"That gives {clips} training clips instead of {cityscapes.PUBLISHED:,}. "
             f"To keep the number of epochs, datasets.{name}.train.step_share is {share:g}."
         )
     return changes
+
+
+def require_complete(source: params.Source, *, learns_labels: bool) -> None:
+    """Raises InputError for a half unpacked download, from which wrong settings would follow."""
+    if isinstance(source, params.Cityscapes | params.Apolloscape):
+        needed = ["label"] if learns_labels or has_stills(source) else []
+        if lines := incomplete(source, raw_files.names(paths.raw(source.path)), needed):
+            raise InputError("\n".join(lines))
 
 
 def footage_patterns(source: params.Frames | params.VideoFiles, path: Path) -> dict[str, Any]:

@@ -52,6 +52,8 @@ def run(
     is_new_footage = in_catalog or (path is not None and paths.as_setting(path) != raw_path(source))
     if path:
         _set_footage(name, entry, source, path, copied=all_params.entry(like), palette=palette, is_new=is_new_footage)
+        learns_labels = not weights_from and is_new_footage and all_params.entry(like).segmentation.weights_from == like
+        copied_entry.require_complete(source.model_copy(update=entry["source"]), learns_labels=learns_labels)
     if pretrained := pretrained_weights(weights_from, all_params):
         entry.setdefault("segmentation_model", {})["pretrained_weights"] = pretrained
         weights_from = name

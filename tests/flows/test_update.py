@@ -1,5 +1,6 @@
 """Updates the projects of earlier releases that test_releases.py describes."""
 
+import re
 import shutil
 import subprocess
 import sys
@@ -12,7 +13,9 @@ import vid2vid
 from flows import driver, environment, recomputing, run, update
 from pipeline import params, paths
 from pipeline.__main__ import main
+from pipeline.engine import raw_scan
 from pipeline.engine.cache import older_clips
+from pipeline.engine.plan import plan
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError
@@ -91,6 +94,23 @@ def test_trainings_are_up_to_date_and_faults_are_those_of_the_release(tmp_path, 
     assert [name for name, step in steps.items() if step.is_used and (step.is_outdated or step.problem)] == []
     older = older_clips.results(stored.name, Store(paths.store()))
     assert older and bool(older_clips.faults_of([*older.values()])) != stored.has_todays_clips
+
+
+@pytest.mark.parametrize(
+    ("name", "patched", "value"),
+    [
+        ("cityscapes", "cityscapes.label_coding", lambda *_: {"training_ids": True}),
+        ("cityscapes", "cityscapes.TRAIN", "leftImg8bit_sequence/val"),  # exchanges the splits
+        ("face", "faceforensics.FAKE", re.compile("face")),
+    ],
+)
+def test_a_corrected_reader_replaces_no_model(tmp_path, monkeypatch, name, patched, value):
+    monkeypatch.chdir(tmp_path)
+    open_copy([stored for stored in STORED if stored.name == name][-1])
+    raw_scan.scan(name)
+    monkeypatch.setattr(f"pipeline.preprocessing.clips.sources.{patched}", value)
+    with pytest.raises(InputError, match="other labels, splits or videos.*--recompute clips"):
+        plan(STAGES["clips"], name, load(paths.PARAMS), Store(paths.store()))
 
 
 def in_project(folder, monkeypatch, stored=TYPED):

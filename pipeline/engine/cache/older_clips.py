@@ -6,6 +6,7 @@ the clips, so all maps and models stay up to date with them.
 
 import json
 from contextlib import suppress
+from itertools import chain
 from typing import Any, NamedTuple
 
 from pipeline import paths
@@ -21,6 +22,8 @@ from pipeline.io.store import Store
 from pipeline.params import yaml_file
 from pipeline.params.changed_defaults import CLIPS_VERSION
 from pipeline.params.file import Params
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources.faceforensics import originals
 
 RETIRED = {"statistics", "conversion", "portable_video", "accurate_colours", "restore_bars", "same_person"}
 RETIRED |= {"ignore_flashes", "transitions", "confirm_transitions", "normalize_contrast"}
@@ -98,8 +101,11 @@ def kept_keys(keys: StageKeys, inputs: dict[str, Inputs], chosen: dict[str, str]
         kept = _without_clips(owner, inputs, store) | kept
     changed = [name for name, old in older.items() if has_run and old.is_trained_on and name not in kept]
     training = {name for name in inputs if inputs[name]["parameters"].get("test_frames") != "all"}
+    affects_model = {*changed, *(training - kept.keys())} if has_run else set()
+    if misread := _misread(keys, {name: usable[name] for name in usable.keys() & affects_model}, raw):
+        changed, faults = misread, [*faults, "other labels, splits or videos than are read from the same files now"]
     # Without a fault, the update has changed only that sources without a table follow their published split.
-    if usable and not faults:
+    elif usable and not faults:
         has_table = getattr(keys.entry.source, "sequences", None)
         present = (name for name in changed if raw.issuperset(older[name].attributes["inputs"]["files"]))
         changed = [] if has_table else [name for name in present if name not in training]
@@ -112,6 +118,21 @@ def kept_keys(keys: StageKeys, inputs: dict[str, Inputs], chosen: dict[str, str]
             f"run `vid2vid run {dataset} --recompute clips`; `vid2vid export` saves the model first"
         )
     return {name: key for name, key in kept.items() if chosen[name] not in keys.in_use}
+
+
+def _misread(keys: StageKeys, changed: dict[str, OlderResult], raw: set[str]) -> list[str]:
+    """Returns the sequences of the paper's datasets that change by the reader, although all their files are there."""
+    if keys.entry.source.kind == "faceforensics":
+        hashes = {row["path"]: row["sha256"] for row in raw_files.last_scan(keys.dataset)}
+        raw = raw - {hashes[file] for file in originals([*hashes])}
+    elif keys.entry.source.kind not in ("cityscapes", "apolloscape"):
+        return []
+    inputs = {name: old.attributes["inputs"] for name, old in changed.items()}
+    return [
+        name
+        for name, old in inputs.items()
+        if raw.issuperset(chain(old["files"], *map(dict.values, old["truth"].values())))
+    ]
 
 
 def _without_clips(dataset: str, inputs: dict[str, Inputs], store: Store) -> dict[str, str]:

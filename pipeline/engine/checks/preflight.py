@@ -20,9 +20,11 @@ from pipeline.io.store import Store
 from pipeline.params import yaml_file
 from pipeline.params.file import Params
 from pipeline.params.model_types import require_ability
+from pipeline.params.sources import has_stills
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import cityscapes, find_sequences
+from pipeline.preprocessing.clips.sources.dispatch import incomplete
 from pipeline.runtime import nvidia_driver, torchrun
 from pipeline.runtime.graphs import reachable
 from pipeline.runtime.machine_variables import setting_name
@@ -174,7 +176,7 @@ def missing_for_section(dataset: str, entry: params.Entry, name: str) -> Iterato
     """Yields the files, libraries and weights that are missing for one section."""
     section = entry.section(name)
     if isinstance(section, params.Clips):
-        yield from _missing_footage(entry.source)
+        yield from _missing_footage(dataset, entry)
     if isinstance(section, params.Backend) and section.backend:
         if libraries := backends.missing_libraries(section):
             yield from libraries
@@ -194,11 +196,14 @@ def missing_for_section(dataset: str, entry: params.Entry, name: str) -> Iterato
     yield from _missing_weights(dataset, name, section)
 
 
-def _missing_footage(source: params.Source) -> Iterator[str]:
-    path = params.raw_path(source)
+def _missing_footage(dataset: str, entry: params.Entry) -> Iterator[str]:
+    source, path = entry.source, params.raw_path(entry.source)
     if not path:
         return
     files = raw_files.names(path)
+    learns_labels = has_own_model(entry, dataset) and entry.segmentation_model.needs_labels
+    uses = {"label": learns_labels or has_stills(source), "instance": entry.instances.prefer_given}
+    yield from incomplete(source, files, [kind for kind in uses if uses[kind]])
     if any(sequence.is_video for sequence in find_sequences(source, files)):
         return
     is_of_paper = source.kind in ("cityscapes", "apolloscape", "faceforensics")

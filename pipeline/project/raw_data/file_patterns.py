@@ -17,6 +17,7 @@ from pipeline.preprocessing.clips import control_videos
 from pipeline.preprocessing.clips.given_maps import finding
 from pipeline.preprocessing.clips.given_maps.files import EXACT_FILES, MAP_FILES
 from pipeline.preprocessing.clips.published_splits.names import WORD as SPLIT
+from pipeline.preprocessing.clips.sources.faceforensics import originals
 from pipeline.project.choices import Choices
 from pipeline.runtime.progress import notice
 
@@ -82,15 +83,17 @@ def folder_of_frames(footage: Sequence[str], images: list[str]) -> str:
     return next((top for top in tops if all(subfolder(parent, top) for parent in parents)), ".")
 
 
-def settings_for_videos(root: Path, files: list[str], videos: list[str], choices: Choices) -> dict[str, Any]:
+def settings_for_videos(
+    root: Path, files: list[str], videos: list[str], choices: Choices, *, of_faces: bool = False
+) -> dict[str, Any]:
     """Returns the patterns of the footage and its maps, as settings. `videos`: those that may be footage."""
     listed = video_tables.read(root, files)
     videos = [normalize(video) for video in videos if video not in listed.controls]
     files, captioned = [*map(normalize, files)], set(map(normalize, listed.captions))
-    footage, twin_maps = videos, dict[str, Sequences]()
+    footage, twin_maps = originals(videos) if of_faces else videos, dict[str, Sequences]()
     if not choices.footage:
         controls = set(control_videos.find_controls(videos, (), captioned)[0])
-        footage = [video for video in videos if video not in controls]
+        footage = [video for video in footage if video not in controls]
         others, twin_maps = _find_twins_of_footage([video for video in footage if video not in captioned])
         footage = [video for video in footage if video not in others]
     sequences = {video: [video] for video in footage}

@@ -21,7 +21,7 @@ from pipeline.io.video.files import filter_videos
 from pipeline.params.file import Params
 from pipeline.preprocessing.clips import frame_rates, published_splits, raw_files, repeats, trimming
 from pipeline.preprocessing.clips.given_maps import finding
-from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences, open_sequence
+from pipeline.preprocessing.clips.sources import SourceSequence, apolloscape, cityscapes, find_sequences, open_sequence
 from pipeline.preprocessing.clips.sources.frames import group_by_sequence
 from pipeline.preprocessing.clips.sources.videos import footage_files
 from pipeline.project.choices import Choices
@@ -129,10 +129,12 @@ def _choose_source(
     name: str, path: Path, files: list[str], task: Task, all_params: Params, choices: Choices
 ) -> params.Videos | params.Frames:
     """Returns the source for the files in `path`: videos, or images with their labels if there are any."""
+    if task.learns_from_labels and not (choices.labels or choices.footage):
+        _refuse_downloads_with_entry(path, files)
     allowed = file_patterns.allowed_files(raw_files.root(path), files, choices)
     videos = [] if choices.frames else filter_videos(raw_files.root(path), allowed)
     if choices.footage and videos:
-        return _video_source(name, path, files, videos=videos, all_params=all_params, choices=choices)
+        return _video_source(name, path, files, task, videos=videos, all_params=all_params, choices=choices)
     if choices.footage:
         choices = replace(choices, frames=choices.frames or file_patterns.folder_of_frames(choices.footage, allowed))
     images = _find_images(path, files, task, choices, has_videos=bool(videos))
@@ -141,13 +143,21 @@ def _choose_source(
     if videos and not images.uses_labels:
         if task.learns_from_labels and (labels := images.layout.labels):
             notice(f"The labels in {labels} are not used, because their frames are missing: put these into images/.")
-        return _video_source(name, path, files, videos=videos, all_params=all_params, choices=choices)
+        return _video_source(name, path, files, task, videos=videos, all_params=all_params, choices=choices)
     source = _image_source(path, images, task, all_params, choices)
     sequences = group_by_sequence(source, images.files)[0].values()
     source = source.model_copy(update=file_patterns.settings_for_images(files, sequences, choices))
     return frames_source.add_splits_and_labels(
         name, source, files, choices=choices, known=images.known, uses_labels=images.uses_labels
     )
+
+
+def _refuse_downloads_with_entry(path: Path, files: list[str]) -> None:
+    """Raises InputError for Cityscapes and ApolloScape, whose labels only their own readers understand."""
+    if any(map(cityscapes.IMAGE.fullmatch, files)) and any("_gtFine_" in file for file in files):
+        raise InputError(f"{path} has Cityscapes: in place of --task, use --like cityscapes or --like cityscapes-fast")
+    if any(map(apolloscape.LABEL.fullmatch, files)):
+        raise InputError(f"{path} has ApolloScape: in place of --task, use --like apolloscape")
 
 
 def _find_images(path: Path, files: list[str], task: Task, choices: Choices, *, has_videos: bool) -> FoundImages:
@@ -260,11 +270,15 @@ def _folder_of_frames(path: Path, files: list[str], layout: FolderLayout, task: 
 
 
 def _video_source(
-    name: str, path: Path, files: list[str], *, videos: list[str], all_params: Params, choices: Choices
+    name: str, path: Path, files: list[str], task: Task, *, videos: list[str], all_params: Params, choices: Choices
 ) -> params.Videos:
     """Returns the source of videos. `videos`: those that may be footage."""
     root = raw_files.root(path)
-    settings = file_patterns.settings_for_videos(root, files, videos, choices) if path.is_dir() else {}
+    settings = (
+        file_patterns.settings_for_videos(root, files, videos, choices, of_faces=task.crops_face)
+        if path.is_dir()
+        else {}
+    )
     source = _from_catalog(params.Videos, "videos", all_params, path=str(path), **settings)
     videos = footage_files(source, files)
     rows = [SequenceRow(video, split) for video, split in published_splits.splits_of_files(root, files, videos).items()]

@@ -98,6 +98,7 @@ def test_the_usual_download_keeps_the_number_of_epochs(gpus, batch_size, monkeyp
 def test_the_papers_archive_wins(capsys):
     write_usual_download(RAW)
     write_snippet(RAW, TRAIN, "ulm_000007", 0)
+    write_snippet(RAW, VAL, "lindau_000000", 0)
     assert "warning" not in new(capsys)
     entry = load(paths.PARAMS).entry("city")
     assert (entry.source.single_images, entry.train.step_share) == (False, 1)
@@ -149,8 +150,24 @@ def test_the_fast_entry_sees_as_many_windows_on_more_gpus(capsys):
 def test_without_labels_new_names_the_archive_to_add(capsys):
     write_usual_download(RAW)
     shutil.rmtree(RAW / "gtFine")
-    printed = new(capsys)
-    assert "no training frame of city has labels" in printed and "unpack gtFine_trainvaltest.zip there" in printed
+    with pytest.raises(SystemExit, match=r"without labels in lindau \(1\), ulm \(1\): unpack gtFine_trainvaltest.zip"):
+        new(capsys)
+    assert paths.PARAMS.read_text() == PARAMS_TEXT
+
+
+def test_new_and_check_count_the_published_images_and_check_refuses_a_lost_label(capsys):
+    write_usual_download(RAW)
+    assert "Found 1 of Cityscapes' 2,975 training images." in new(capsys)
+    shutil.rmtree(RAW / "gtFine/train")
+    with pytest.raises(SystemExit, match="images without labels in ulm"):
+        main(["check", "city"])
+    assert "Found 0 of Cityscapes' 2,975" in capsys.readouterr().out
+
+
+def test_the_task_street_names_the_entry():
+    write_usual_download(RAW)
+    with pytest.raises(SystemExit, match="use --like cityscapes"):
+        main(["new", str(RAW), "--task", "street", "--name", "city"])
 
 
 def test_new_warns_of_what_check_finds_in_the_list_of_files(capsys):

@@ -5,7 +5,8 @@ Each `source.kind` has a module of its name, with these functions:
 find_sequences(source, files) -> list[SourceSequence]   finds the sequences from the names of the files
 open_sequence(sequence, root) -> Footage                reads the frames of a sequence one by one
 
-It names the weights that it needs in `WEIGHTS`, as a backend does.
+It names the weights that it needs in `WEIGHTS`, as a backend does. That of a published dataset may also have
+`incomplete` and `count_published`: see dispatch.py.
 """
 
 from pipeline.io.video.files import VIDEOS

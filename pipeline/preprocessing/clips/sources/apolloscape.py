@@ -4,20 +4,23 @@
     road01_ins/Label/Record001/Camera 5/170908_061502408_Camera_5_bin.png           class ids
     road01_ins/Label/Record001/Camera 5/170908_061502408_Camera_5_instanceIds.png   objects; only in roadNN_ins
 
-Each camera of a record is a sequence. Records with an even number are for testing, the others for training.
+Each camera of a record is a sequence. The published lists, such as road01_ins_train.lst, decide its split: `val` is
+for testing, and `test`, whose labels are hidden, is not used. Of other records, the even ones are for testing.
 """
 
 import re
+from collections.abc import Collection, Iterator
+from contextlib import suppress
 from datetime import datetime
 from functools import partial
-from itertools import pairwise
-from pathlib import Path, PurePosixPath
+from itertools import groupby, pairwise
+from operator import itemgetter
+from pathlib import Path
 from statistics import median_low
 
-from pipeline import params
+from pipeline import params, paths
 from pipeline.io import palettes
 from pipeline.io.annotations import instance_files
-from pipeline.io.annotations.label_files import LabelImages
 from pipeline.preprocessing.clips.sources import (
     Footage,
     SequenceParameters,
@@ -26,12 +29,20 @@ from pipeline.preprocessing.clips.sources import (
     image_files,
     sequence_name,
 )
+from pipeline.preprocessing.clips.sources.street_downloads import label_coding, label_images, lacking
 
-IMAGE = re.compile(r"(?:.*/)?(road\d+_(?:ins|seg))/ColorImage/(Record(\d+)/Camera \d)/(\d{6}_\d{9})_Camera_\d\.jpg")
+FILE = r"(?:.*/)?(road\d+_(?:ins|seg))/%s/(Record(\d+)/Camera[ _]\d)/(\d{6}_\d{9})_Camera_\d%s"
 """Groups: 1 top folder, 2 record and camera, 3 number of the record, 4 date and time."""
+IMAGE, LABEL = re.compile(FILE % ("ColorImage", r"\.(?:jpe?g|png)")), re.compile(FILE % ("Label", r"_bin\.png"))
+LIST = re.compile(r"(?:.*/)?road\d+_(?:ins|seg)_(train|val|test)\.lst")
+Frame = tuple[str, ...]
+"""Top folder, record and camera, date and time."""
+SKY = 17
+PUBLISHED = 146_997
+"""The number of frames in all archives."""
 
 PUBLISHED_IDS = (
-    *((0,), (1,), (17,)),
+    *((0,), (1,), (SKY,)),
     *((33, 161), (34, 162), (35, 163), (36, 164), (37, 165), (38, 166), (39, 167), (40, 168)),
     *((49,), (50,), (65,), (66,), (67,), (81,), (82,), (83,), (84,), (85,), (86,), (97,), (98,), (99,), (100,), (113,)),
 )
@@ -46,42 +57,81 @@ LONGEST_GAP = 2.0
 
 
 def find_sequences(source: params.Apolloscape, files: list[str]) -> list[SourceSequence]:
-    sequences: dict[str, list[re.Match[str]]] = {}
-    for match in sorted(filter(None, map(IMAGE.fullmatch, files)), key=lambda match: match[4]):
-        sequences.setdefault(f"{match[1]}/{match[2]}", []).append(match)
-    palette, all_files = palettes.load("apolloscape").as_attributes(), set(files)
-    return [_make_sequence(source, name, sequences[name], all_files, palette) for name in sorted(sequences)]
+    split_of, palette, all_files = _listed_splits(source, files), palettes.load("apolloscape"), set(files)
+    images, labels = (_by_frame(pattern, files, split_of) for pattern in (IMAGE, LABEL))
+    truth = {"label": {frame: labels[frame][0] for frame in sorted(labels)}}
+    instances = {frame: file.replace("_bin.png", "_instanceIds.png") for frame, file in truth["label"].items()}
+    truth["instance"] = {frame: file for frame, file in instances.items() if file in all_files}
+    sequences = []
+    for road, frames in groupby(sorted(images), key=itemgetter(0)):  # only some archives lack the sky
+        coding = label_coding(
+            source.path, [file for frame, file in truth["label"].items() if frame[0] == road], palette, SKY
+        )
+        shared = coding | {"palette": palette.as_attributes()}
+        for _, of_camera in groupby(frames, key=itemgetter(1)):
+            sequences.append(_make_sequence([images[frame] for frame in of_camera], truth, split_of, shared))
+    return sequences
+
+
+def _listed_splits(source: params.Apolloscape, files: list[str]) -> dict[str, str]:
+    """Returns the split of each frame in the published lists, by its date and time."""
+    split_of: dict[str, str] = {}
+    for match in filter(None, map(LIST.fullmatch, files)):
+        with suppress(FileNotFoundError):  # the footage is absent
+            text = (paths.raw(source.path) / match[0]).read_text(errors="replace")
+            split_of |= dict.fromkeys(re.findall(r"\d{6}_\d{9}", text), match[1])
+    return split_of
+
+
+def _by_frame(pattern: re.Pattern[str], files: list[str], split_of: dict[str, str]) -> dict[Frame, re.Match[str]]:
+    """Returns the images or labels in use. Of copies, it takes the shortest path."""
+    matches = filter(None, map(pattern.fullmatch, sorted(files, key=lambda file: (file.endswith(".jpg"), -len(file)))))
+    return {match.group(1, 2, 4): match for match in matches if split_of.get(match[4]) != "test"}
+
+
+def count_published(sequences: list[SourceSequence]) -> str:
+    return f"{sum(len(sequence.files) for sequence in sequences):,} of ApolloScape's {PUBLISHED:,} frames"
+
+
+def incomplete(source: params.Apolloscape, files: list[str], needed: Collection[str]) -> Iterator[str]:
+    """Compares the images with their labels. `needed`: the kinds of ground truth in use."""
+    split_of = _listed_splits(source, files)
+    images, labels = (_by_frame(pattern, files, split_of).keys() for pattern in (IMAGE, LABEL))
+    unlabelled = images - labels if "label" in needed else set()
+    for what, frames in {"images without labels": unlabelled, "labels without images": labels - images}.items():
+        yield from lacking(source.path, what, [f"{road}/{camera}" for road, camera, _ in frames], "their archives")
 
 
 def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
-    palette = palettes.load("apolloscape")
     new_ids = {old: id_ for id_, group in enumerate(PUBLISHED_IDS) for old in group}
-    labels = LabelImages(image_files.truth_files(sequence, root, "label"), palette, new_ids)
     readers: image_files.Readers = {
-        "label": labels.read,
+        "label": label_images(sequence, root, new_ids).read,
         "instance": partial(instance_files.read_instance_ids, single=SINGLE_OBJECTS),
     }
     return image_files.open_images(sequence, root, readers)
 
 
 def _make_sequence(
-    source: params.Apolloscape, name: str, images: list[re.Match[str]], all_files: set[str], palette: dict[str, object]
+    images: list[re.Match[str]],
+    all_truth: dict[str, dict[Frame, str]],
+    split_of: dict[str, str],
+    shared: SequenceParameters,
 ) -> SourceSequence:
-    truth: dict[str, dict[int, str]] = {"label": {}, "instance": {}}
-    for t, image in enumerate(images):
-        label = PurePosixPath(image[0].replace("/ColorImage/", "/Label/"))
-        for field, ending in {"label": "bin", "instance": "instanceIds"}.items():
-            file = str(label.with_name(f"{label.stem}_{ending}.png"))
-            if file in all_files:
-                truth[field][t] = file
+    frames = [image.group(1, 2, 4) for image in images]
+    truth = {
+        field: {t: files[frame] for t, frame in enumerate(frames) if frame in files}
+        for field, files in all_truth.items()
+    }
     times = [datetime.strptime(image[4], "%y%m%d_%H%M%S%f") for image in images]
     gaps = [(later - earlier).total_seconds() for earlier, later in pairwise(times)]
     # The real rate varies with the speed of the car, because the camera takes a picture every metre.
     frames_per_second = format_rate(1 / max(median_low(gaps), 0.001)) if gaps else "1/1"
+    listed = {split_of[image[4]] for image in images if image[4] in split_of}
+    is_test = "val" in listed if listed else int(images[0][3]) % 2 == 0
     parameters: SequenceParameters = {
-        "test_frames": 0 if int(images[0][3]) % 2 else "all",
+        "test_frames": "all" if is_test else 0,
         "frames_per_second": frames_per_second,
         "shots": [t for t, gap in enumerate(gaps, start=1) if gap > LONGEST_GAP],
-        "palette": palette,
     }
-    return SourceSequence(sequence_name(name), source.kind, tuple(image[0] for image in images), parameters, truth)
+    name = sequence_name(f"{images[0][1]}/{images[0][2]}")
+    return SourceSequence(name, "apolloscape", tuple(image[0] for image in images), parameters | shared, truth)

@@ -4,6 +4,7 @@ import hashlib
 import importlib
 import os
 from collections import Counter
+from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -15,6 +16,7 @@ from pipeline.io import folders
 from pipeline.preprocessing.clips.sources.sequence_names import short_name
 from pipeline.preprocessing.clips.sources.source_footage import Footage
 from pipeline.preprocessing.clips.sources.source_sequence import SourceSequence
+from pipeline.runtime import log
 from pipeline.runtime.progress import notice
 
 NO_END = 1_000_000_000
@@ -27,6 +29,19 @@ def find_sequences(source: params.Source, files: list[str]) -> list[SourceSequen
         sequences = _make_names_unique(_drop_linked_copies(sequences, folders.root(paths.raw(source.path))))
         return [_with_frame_range(sequence, source) for sequence in sequences]
     return sequences
+
+
+def incomplete(source: params.Source, files: list[str], needed: Collection[str]) -> list[str]:
+    """Returns what a half unpacked download lacks. `needed`: the kinds of ground truth in use, such as `label`."""
+    compare = getattr(_source_module(source.kind), "incomplete", None)
+    return [*compare(source, files, needed)] if compare else []
+
+
+def say_published_count(source: params.Source, sequences: list[SourceSequence]) -> None:
+    """Prints how much of a published dataset is in use."""
+    count = getattr(_source_module(source.kind), "count_published", None)
+    if found := count and sequences and count(sequences):
+        log.say(f"Found {found}.")
 
 
 def _with_frame_range(sequence: SourceSequence, source: params.VideoFiles | params.Frames) -> SourceSequence:

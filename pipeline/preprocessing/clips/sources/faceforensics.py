@@ -18,7 +18,7 @@ import numpy as np
 
 from pipeline import params
 from pipeline.context import InParts
-from pipeline.errors import InputError
+from pipeline.errors import InputError, format_names
 from pipeline.preprocessing.clips import groups, scene_cuts, splits
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence, sequence_name, videos
 from pipeline.preprocessing.clips.sources.sequence_parameters import TestFrames, copy_settings
@@ -30,6 +30,13 @@ WEIGHTS = ("mediapipe-*",)
 
 MANIPULATED = {"manipulated_sequences", "altered", "mask", "masks"}
 """Names of folders with manipulated videos."""
+FAKE = re.compile(
+    r"(^|/)(deepfakes|deepfakedetection|face2face|faceshifter|faceswap|neuraltextures|fakes?)/(.*/)?\d+_\d+[_.][^/]*$",
+    re.IGNORECASE,
+)
+"""A manipulated video of FaceForensics++ outside of these folders: it is named after the two videos that it mixes."""
+COMPRESSIONS = ("raw", "c0", "c23", "c40")
+"""Folders with the same videos, from the best quality to the worst."""
 
 PERSON = re.compile(r"[\w-]{11}(?=_\d+(?:_|$))|\d\d(?=__)", re.ASCII)
 """The person in a file name: a YouTube id in FaceForensics, an actor's number in FaceForensics++."""
@@ -45,12 +52,33 @@ def find_sequences(source: params.FaceForensics, files: list[str]) -> list[Sourc
         face["one_crop"] = True
     stems = Counter(PurePosixPath(file).stem for file in default)
     sequences = []
-    for file, test_frames in splits.test_frames(source, default, files).items():
+    used = splits.test_frames(source, default, files)
+    for file in originals([*used]):
         path = PurePosixPath(file)
         name = path.stem if stems[path.stem] == 1 else str(path.with_suffix(""))
-        parameters = videos.parameters(source, file, test_frames) | face
+        parameters = videos.parameters(source, file, used[file]) | face
         sequences.append(SourceSequence(sequence_name(name), source.kind, (file,), parameters, listed_as=file))
+    if others := sorted(used.keys() - {sequence.listed_as for sequence in sequences}):
+        notice(f"These videos are not used, because they are manipulated or more compressed: {format_names(others, 3)}")
     return sequences
+
+
+def originals(files: list[str]) -> list[str]:
+    """Leaves out manipulated videos, and those that are also there with less compression."""
+    best: dict[tuple[str, ...], tuple[int, str]] = {}
+    for file in files:
+        parts = PurePosixPath(file).parts
+        if MANIPULATED.isdisjoint(parts) and not FAKE.search(file):
+            video = tuple("" if part in COMPRESSIONS else part for part in parts)
+            copy = max((COMPRESSIONS.index(part) for part in parts if part in COMPRESSIONS), default=0), file
+            best[video] = min(best.get(video, copy), copy)
+    return [file for _, file in best.values()]
+
+
+def count_published(sequences: list[SourceSequence]) -> str:
+    """Empty for other footage than the numbered videos of FaceForensics++."""
+    count = sum(bool(re.search(r"original.*/\d{3}\.mp4$", sequence.files[0])) for sequence in sequences)
+    return f"{count:,} of the 1,000 original videos of FaceForensics++" if count else ""
 
 
 def open_sequence(
@@ -126,8 +154,8 @@ def _original_videos(source: params.FaceForensics, files: list[str]) -> list[str
         if set(folder.parts) & MANIPULATED:
             raise InputError(f"source.folders: {folder} has manipulated videos; name folders of original videos")
         if not any(folder in PurePosixPath(file).parents for file in files):
-            parents = {PurePosixPath(file).parent for file in files}
-            others = ", ".join(sorted(str(parent) for parent in parents if not set(parent.parts) & MANIPULATED)[:10])
+            real = (file for file in files if originals([file]))
+            others = ", ".join(sorted({str(PurePosixPath(file).parent) for file in real})[:10])
             elsewhere = f"there are some in {others}" if others else f"{source.path} has no original videos"
             raise InputError(f"source.folders: there are no videos in {folder}; {elsewhere}")
     inside = [file for file in files if not {*folders}.isdisjoint(PurePosixPath(file).parents)]

@@ -69,6 +69,12 @@ class SequenceParameters(TypedDict, total=False):
     still: str
     """The name of the image, which seeds its simulated camera move."""
 
+    # Labels that differ from the dataset's description: cityscapes and apolloscape.
+    training_ids: bool
+    """Flag: the label images number only the learned classes, from 0."""
+    void_is_sky: bool
+    """Flag: the sky has no id of its own in the label images, but 255."""
+
     # Only cityscapes.
     image_split: str
     """The split of a single labelled image: see `manifest.TRAIN_IMAGE`."""
