@@ -20,6 +20,7 @@ from tempfile import TemporaryDirectory
 from timeit import timeit
 
 import cv2
+import numpy as np
 
 from benchmarks.data_set_cost import FFMPEG, Rows, set_in_params
 from benchmarks.measure import print_table
@@ -175,6 +176,10 @@ def cityscapes(images: Path, checkout: Path) -> Rows:
         cv2.imwrite("frame.png", large, [cv2.IMWRITE_PNG_COMPRESSION, 3])
         for number in range(SNIPPETS):
             shutil.copyfile("frame.png", city / f"aachen_{number:06d}_{t:06d}_leftImg8bit.png")
+    Path("raw/gtFine").mkdir()
+    road = np.full((1024, 2048), 7, np.uint8)
+    for number in range(SNIPPETS):
+        cv2.imwrite(f"raw/gtFine/aachen_{number:06d}_000019_gtFine_labelIds.png", road)
     seconds = []
     for project in both_sides(checkout):
         project.new(Path("raw").absolute(), "--like", "cityscapes").cpu_seconds = 0
