@@ -1,7 +1,9 @@
-"""Calculates the hours of each stage of `cityscapes` on 8 A100s of 80 GB and 64 cores. No GPU is measured.
+"""Calculates the least hours of each stage of `cityscapes` on 8 A100s of 80 GB and 64 cores. No GPU is measured.
 
 Operations are counted on the simulated GPU. CPU seconds are measured on one clip of CamVid, upscaled to 2048x1024.
 Disks, the exchange between GPUs, and operations other than convolutions and matrix products are taken to cost nothing.
+So are the GPU's memory traffic and FlowNet2's correlation. `instances` is counted with torchvision's Mask R-CNN, in
+place of detectron2's. The bytes that the trainings read are measured, which needs Linux.
 """
 
 import argparse
@@ -17,6 +19,7 @@ from unittest import mock
 import cv2
 import numpy as np
 import pandas as pd
+import psutil  # type: ignore[import-untyped]
 import torch
 from torchvision.models.detection import maskrcnn_resnet50_fpn
 
@@ -51,6 +54,8 @@ class Time(NamedTuple):
     seconds: float
     gpu_seconds: float = 0.0
     """The sum over all GPUs."""
+    read_bytes: float = 0.0
+    """Counted only for the trainings of generators."""
 
 
 @dataclass(frozen=True)
@@ -65,6 +70,7 @@ class PhaseCost:
     aucs: float
     reading: float
     window_bytes: int
+    read_bytes: float
 
     def time(self) -> Time:
         has_room = self.gigabytes_without < MAX_SHARE * CARD_GIGABYTES
@@ -72,7 +78,7 @@ class PhaseCost:
         readers = min(CORES // GPUS, READ_AHEAD_BYTES // self.window_bytes)
         tests = (self.test_loss + self.aucs) / MEASURE_EVERY
         seconds = max(computing, self.reading / readers) + tests
-        return Time(self.steps * seconds, self.steps * (GPUS * computing + tests))
+        return Time(self.steps * seconds, self.steps * (GPUS * computing + tests), self.steps * GPUS * self.read_bytes)
 
 
 def main() -> None:
@@ -95,11 +101,13 @@ def main() -> None:
         }
     times = stage_times(entry, cpu, counted, phases)
     times["all"] = Time(*map(sum, zip(*times.values(), strict=True)))
-    print_table(["stage", "hours", "busy GPUs"], ([stage, *cells(time)] for stage, time in times.items()))
+    header = ["stage", "hours, at least", "busy GPUs", "TB read", "GB/s"]
+    print_table(header, ([stage, *cells(time)] for stage, time in times.items()))
 
 
 def cells(time: Time) -> list[str]:
-    return [f"{time.seconds / 3600:.2f}", f"{time.gpu_seconds / time.seconds:.1f}"]
+    reading = [f"{time.read_bytes / 1e12:.1f}", f"{time.read_bytes / 1e9 / time.seconds:.2f}"]
+    return [f"{time.seconds / 3600:.2f}", f"{time.gpu_seconds / time.seconds:.1f}", *reading]
 
 
 def stage_times(
@@ -192,12 +200,16 @@ def phase_costs(entry: params.Entry, p: params.Train, **options: Any) -> Iterato
     for number, phase in enumerate(track(p.phases(), "phases", len(p.phases()))):
         late = late_step(windows.schedule, number)
         sequence = range(late.sequence_start, late.number + 1)
+        read_before = psutil.Process().io_counters().read_chars
+        reading = timed(lambda: [len(windows[step]) for step in sequence])  # noqa: B023
+        read_bytes = psutil.Process().io_counters().read_chars - read_before
         yield PhaseCost(
             steps=phase.steps,
             with_checkpointing=step_seconds(entry, p.model_copy(update={"checkpointing": True}), number, options),
             without_checkpointing=step_seconds(entry, p.model_copy(update={"checkpointing": False}), number, options),
             **probe(entry, p.model_copy(update={"checkpointing": False}), number, options),
-            reading=timed(lambda: [len(windows[step]) for step in sequence]) / len(sequence),  # noqa: B023
+            reading=reading / len(sequence),
+            read_bytes=read_bytes / len(sequence),
             window_bytes=sum(x.nbytes for x in windows[late.number].values()),
         )
 
@@ -225,7 +237,7 @@ def probe(entry: params.Entry, p: params.Train, phase: int, options: dict[str, A
         gpu_training.probe(entry, gpu_networks.kind_of(entry), **options) as measure,
         mock.patch.multiple(Trainer, test_loss=counting(Trainer.test_loss), aucs=counting(Trainer.aucs)),
     ):
-        return {"gigabytes_without": measure(p, phase), **found}
+        return {"gigabytes_without": measure(p, phase, float("inf")), **found}
 
 
 if __name__ == "__main__":

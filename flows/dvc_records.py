@@ -9,6 +9,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext, supp
 from functools import cache
 from itertools import groupby
 from math import inf
+from multiprocessing.pool import ThreadPool
 from pathlib import Path
 from threading import Lock
 from typing import Any
@@ -19,6 +20,7 @@ from dvc.dvcfile import Lockfile, load_file
 from dvc.exceptions import DvcException
 from dvc.lock import make_lock
 from dvc.repo import Repo, lock_repo
+from dvc_data.hashfile.hash import hash_file
 
 from flows import stage_locks
 from flows.stage_locks import DVC_TMP
@@ -27,8 +29,10 @@ from pipeline.engine import main_scores
 from pipeline.engine.stages import SCAN, STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError, one_line
+from pipeline.io.store import file_size
 from pipeline.params.file import load
 from pipeline.runtime.progress import waiting
+from pipeline.runtime.resources import cores
 
 REPOSITORY_LOCK, RWLOCK_GUARD = DVC_TMP / "lock", DVC_TMP / "rwlock.lock"
 OWN_LINKS = DVC_TMP / "vid2vid-links"
@@ -37,6 +41,8 @@ Those of vid2vid are in this folder."""
 LOCK_HEADER = b"schema: '2.0'\nstages:\n"
 LOCK_ENTRY = re.compile(rb"^  ([\w@.-]+):\n(?:    .*\n)+", re.MULTILINE)
 YAML_ANCHOR = re.compile(rb"\s&\w")
+LARGE_FILE_BYTES = 2**18
+"""Threads do not speed up the hashing of smaller files."""
 
 
 class Recorder:
@@ -58,6 +64,7 @@ class Recorder:
 
     def is_recorded(self, target: Target) -> bool:
         """Returns whether dvc.lock has the present command, settings, inputs and outputs of the stage."""
+        self.hash_outputs(target)
         with waiting(f"{target}: DVC is checking the files"), self._locked():
             changes = self._stage(target).status().values()
         return all(change == ["always changed"] for change in changes)
@@ -75,11 +82,28 @@ class Recorder:
                 stage.save_deps()
             yield
             main_scores.update(target.dataset, target.stage)
+            self.hash_outputs(target)
             with waiting(f"{target}: DVC is adding the output to its cache"), self._locked():
                 stage.save_outs()
                 for output in stage.outs:
                     output.commit()
                 self._unwritten.append(stage)
+
+    def hash_outputs(self, target: Target) -> None:
+        """Hashes the large output files on all cores, into DVC's database of hashes. Other stages need not wait.
+
+        DVC's own threads share only the files of one folder, and each clip has its own.
+        """
+        fs, state = self._repo.fs, self._repo.state
+        files = fs.find(str(target.folder.absolute())) if target.stage != SCAN else []
+        large = [file for file in files if (file_size(file) or 0) > LARGE_FILE_BYTES]
+        if len(large) < 2:
+            return
+        with self._locked():
+            outputs = tuple(f"{output.fs_path}/" for output in self._stage(target).outs)
+        tracked = [file for file in large if file.startswith(outputs)]  # checkpoints are not
+        with waiting(f"{target}: hashing the output for DVC"), ThreadPool(cores()) as pool:
+            pool.map(lambda file: hash_file(file, fs, "md5", state, info=fs.info(file)), tracked, chunksize=1)
 
     def claiming(
         self, target: Target, read: Iterable[str] = (), written: Iterable[str] = (), *, has_lock: bool = False

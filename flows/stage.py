@@ -131,8 +131,9 @@ def _locking_files(target: Target) -> Iterator[None]:
     with stage_locks.file_lock(target.folder, WAIT_SECONDS):
         from flows.dvc_records import Recorder
 
-        with Recorder().claiming(target, has_lock=True):
+        with (recorder := Recorder()).claiming(target, has_lock=True):
             yield
+            recorder.hash_outputs(target)
 
 
 @contextmanager

@@ -3,6 +3,7 @@
 import errno
 import os
 import reprlib
+import sys
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from difflib import get_close_matches
@@ -113,13 +114,17 @@ def is_machine_fault(error: BaseException) -> bool:
 
 def is_out_of_memory(error: BaseException) -> bool:
     """Covers Python and torch. On a CPU, and in some libraries of CUDA, torch raises RuntimeError."""
+    # PyTorch says that if cuDNN's workspace does not fit, but also if cuDNN lacks a kernel.
+    if "unable to find an engine" in str(error) and (torch := sys.modules.get("torch")) and torch.cuda.is_initialized():
+        free, total = torch.cuda.mem_get_info()
+        return bool(free < total / 2)
     return isinstance(error, MemoryError) or type(error).__name__ == "OutOfMemoryError" or mentions_memory(str(error))
 
 
 def mentions_memory(message: str) -> bool:
     """Returns whether the message of an error says that there is too little memory."""
     signs = "allocate memory", "out of memory", "ALLOC_FAILED", "MemoryError", "Insufficient memory", "bad_alloc"
-    return any(words in message for words in signs)
+    return any(words in message for words in (*signs, "_ALLOCATION_FAILED"))  # the form of cuDNN 9
 
 
 def exceeds_cuda_index(error: BaseException) -> bool:

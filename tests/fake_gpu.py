@@ -48,6 +48,12 @@ FILL_RANDOMLY = torch.ops.aten.uniform_.default, torch.ops.aten.normal_.default
 """They have no effect on a tensor without values, but FakeTensorMode takes long for them."""
 BLOCK = 512
 """CUDA's allocator rounds sizes up to a multiple of this."""
+ALLOCATOR_LIMITS = {
+    "mem_get_info": lambda: (80 * 10**9, 80 * 10**9),
+    "get_per_process_memory_fraction": lambda: 1.0,
+    "set_per_process_memory_fraction": lambda _: None,
+}
+"""Stand-ins for the functions of torch.cuda with which the memory probe limits itself."""
 
 
 class NoAccelerator(backend_registration._DummyBackendModule):
@@ -99,6 +105,8 @@ class FakeGpu(TorchDispatchMode):
             mock.patch("torch.cuda.Event", ClockEvent),
             mock.patch("torch.cuda.reset_peak_memory_stats", lambda: setattr(self, "peak", self.used)),
             mock.patch("torch.cuda.max_memory_allocated", lambda: self.peak),
+            mock.patch("torch.cuda.memory_allocated", lambda: self.used),
+            mock.patch.multiple(torch.cuda, **ALLOCATOR_LIMITS),
             mock.patch.object(torch.Tensor, "pin_memory", lambda tensor: tensor),
             mock.patch.object(FakeTensor, "numpy", _zeros_like),
             # inference mode would hide the operations that others consist of
@@ -288,7 +296,7 @@ class CpuAsGpu(TorchFunctionMode):
         }
         answers |= {"reset_peak_memory_stats": None, "max_memory_allocated": 1}
         answers["get_device_properties"] = SimpleNamespace(total_memory=10)
-        cuda = {name: lambda *_, answer=answer, **__: answer for name, answer in answers.items()}
+        cuda = {name: lambda *_, answer=answer, **__: answer for name, answer in answers.items()} | ALLOCATOR_LIMITS
         with (
             mock.patch.multiple(torch.cuda, **cuda, synchronize=mock.DEFAULT, Event=ClockEvent, device=mock.DEFAULT),
             mock.patch.object(

@@ -322,7 +322,11 @@ def whole_run(title: str, entry: params.Entry, chosen: Sequence[str]) -> Iterato
             yield from ({"what": f"{title}: {part} {n}", **result} for n, result in zip(phases, results, strict=True))
     for choice in (choice for choice in chosen if choice.startswith("probe:")):
         with fake_gpu() as gpu, gpu_training.probe(entry, kind) as measure:
-            measure(entry.train.model_copy(update={"checkpointing": False}), int(choice.removeprefix("probe:")))
+            measure(
+                entry.train.model_copy(update={"checkpointing": False}),
+                int(choice.removeprefix("probe:")),
+                float("inf"),
+            )
         yield {"what": f"{title}: {choice.replace(':', ' ')}", **gpu.measurements()}
 
 

@@ -204,7 +204,7 @@ def test_on_shapes_the_networks_of_the_paper_do_without_checkpointing_where_the_
     """The card has this many gigabytes. The last phase of each resolution needs 29, 31 and 70 without checkpointing."""
     gigabytes = {int(one["what"].split()[-1]): one["gigabytes"] for one in results(AUTO)}
     assert gigabytes == pytest.approx({2: 29, 7: 31, 12: 70}, abs=0.6)
-    probe = MemoryProbe(lambda _, phase: gigabytes.get(phase, card) / card, Devices("cpu"))
+    probe = MemoryProbe(lambda _, phase, _limit: gigabytes.get(phase, card) / card, Devices("cpu"))
     with mock.patch("gc.collect"):
         p = load(REPOSITORY / "params.yaml").example("cityscapes").train
         assert probe.phases_without_checkpointing(p) == expected

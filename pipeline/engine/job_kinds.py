@@ -16,6 +16,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError, did_you_mean
 from pipeline.io import captions, manifest
 from pipeline.io.manifest import WHOLE, Row
+from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.given_maps import GivenMap
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.runtime.hashing import key_of
@@ -108,6 +109,7 @@ class MapJobs(JobKind):
         file_hashes: dict[tuple[str, str], str] = {}  # all clips of a sequence have the same, and it may have thousands
         for job, given in self._given.items():
             if (sequence := (given.name, given.sequence.name)) not in file_hashes:
+                raw_files.require_hashes(given.files, self.upstream.raw, self.dataset)
                 file_hashes[sequence] = key_of({file: self.upstream.raw[file] for file in given.files})
             inputs[job]["given"] = file_hashes[sequence]
         return inputs

@@ -15,9 +15,12 @@ from pipeline.io.manifest import Row
 from pipeline.io.store import walk_files
 from pipeline.params import yaml_file
 from pipeline.params.file import load
-from pipeline.preprocessing.clips import raw_files, splits
+from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import VIDEOS, find_sequences
 from pipeline.runtime.progress import notice
+
+MEDIA = (*IMAGES, *VIDEOS, ".zip", ".tar", ".tar.gz", ".tgz")
+"""With the archives, which often lie beside the unpacked files."""
 
 
 def scan(dataset: str, *, hashes_later: bool = False) -> list[Row]:
@@ -31,7 +34,9 @@ def scan(dataset: str, *, hashes_later: bool = False) -> list[Row]:
     return list_raw_files(dataset, hashes_later=hashes_later)
 
 
-def list_raw_files(dataset: str, *, dry: bool = False, hashes_later: bool = False) -> list[Row]:
+def list_raw_files(
+    dataset: str, *, dry: bool = False, hashes_later: bool = False, with_unused: bool = False
+) -> list[Row]:
     """Writes data/NAME.files.csv, unless `dry`, and returns its rows. Without the footage, the table stays as it is."""
     all_params = load(paths.PARAMS)
     all_params.require(dataset)
@@ -53,7 +58,7 @@ def list_raw_files(dataset: str, *, dry: bool = False, hashes_later: bool = Fals
     if isinstance(entry.source, params.VideoFiles) and path and path.is_file() and (caption := paths.caption(path)):
         others["caption"] = caption
     not_to_hash = set if hashes_later else partial(_unused_media, entry)
-    rows = raw_files.run(dataset, path, others, not_to_hash, dry=dry)
+    rows = raw_files.run(dataset, path, others, None if with_unused else not_to_hash, dry=dry)
     if path:
         _warn_if_dvc_lacks_files(path, [row["bytes"] for row in rows if raw_files.is_in_source(row["path"])])
     return rows
@@ -72,10 +77,11 @@ def _warn_if_dvc_lacks_files(path: Path, sizes: list[int]) -> None:
 
 
 def _unused_media(entry: params.Entry, files: list[str]) -> set[str]:
-    """Returns the videos and images that `source.sequences` leaves out. They may be most of a large dataset."""
-    source = entry.source
-    if not isinstance(source, params.Frames | params.VideoFiles) or not splits.leaves_out_most(source):
-        return set()
-    used = {file for sequence in find_sequences(source, sorted(files)) for file in sequence.all_files}
-    used |= {file for given_map in extra_maps.find_given_maps(entry, files).values() for file in given_map.files}
-    return {file for file in files if file not in used and file.lower().endswith((*IMAGES, *VIDEOS))}
+    """Returns the media files that no sequence uses, such as those of an unused split."""
+    media = {file for file in files if raw_files.is_in_source(file) and file.lower().endswith(MEDIA)}
+    if len(media) < 2 or (entry.clips.keep_older and not getattr(entry.source, "sequences", None)):
+        return set()  # older_clips.py recognizes the footage of former sequences by its hashes
+    with suppress(InputError):  # the stage that reads the files reports it
+        media -= {file for sequence in find_sequences(entry.source, sorted(files)) for file in sequence.all_files}
+        media -= {file for given in extra_maps.find_given_maps(entry, files).values() for file in given.files}
+    return media

@@ -46,10 +46,8 @@ class SequenceJobs(JobKind):
 
     def inputs(self) -> dict[str, Inputs]:
         hashes = self.upstream.raw
-        if unhashed := [
-            file for sequence in self.sequences.values() for file in sequence.all_files if not hashes[file]
-        ]:
-            raise InputError(f"{unhashed[0]} was left out at the last scan: run `vid2vid scan {self.dataset}`")
+        used = (file for sequence in self.sequences.values() for file in sequence.all_files)
+        raw_files.require_hashes(used, hashes, self.dataset)
         return {
             name: {
                 "name": name,

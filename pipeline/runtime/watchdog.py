@@ -9,7 +9,7 @@ import sys
 import time
 import traceback
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, field
 from pathlib import Path
 from threading import Event, Thread, get_ident
@@ -18,6 +18,8 @@ from pipeline.runtime import log, progress, torchrun
 
 CHANGES_RESULTS = False  # see runtime/fingerprint.py
 
+ARRIVAL_SECONDS = 600
+"""As long as torchrun waits for machines that are started by hand."""
 FIRST_EXCHANGE_SECONDS = 300
 EXCHANGE_REMEDY = "try again with NCCL_P2P_DISABLE=1, and check that /dev/shm has free space (Docker: --shm-size)"
 RECONNECT_SECONDS = 30
@@ -74,9 +76,9 @@ class Watchdog:
                     "to resume from the last saved state, and raise machine.stall_seconds if one step takes that long"
                 )
 
-    def watch_first_exchange(self, done: Event) -> None:
-        if not any(done.wait(1) for _ in range(FIRST_EXCHANGE_SECONDS)):
-            self._exit(f"the first exchange between the GPUs hangs after {FIRST_EXCHANGE_SECONDS} s: {EXCHANGE_REMEDY}")
+    def exit_unless(self, done: Event, seconds: int, problem: str) -> None:
+        if not any(done.wait(1) for _ in range(seconds)):
+            self._exit(problem)
 
     def _exit(self, problem: str) -> None:
         """Exits without cleaning up, because the watched thread may wait inside of torch, where no handler runs."""
@@ -96,7 +98,7 @@ _watchdog: Watchdog | None = None
 
 @contextmanager
 def watching(stall_seconds: int | None, report: Callable[[str], object]) -> Iterator[None]:
-    """Watches the block from its `first_exchange` on, unless `stall_seconds` is None. `report` gets the message."""
+    """Watches the block from its `arrival` on, unless `stall_seconds` is None. `report` gets the message."""
     global _watchdog
     _watchdog = watchdog = Watchdog(stall_seconds, report) if stall_seconds else None
     try:
@@ -108,16 +110,33 @@ def watching(stall_seconds: int | None, report: Callable[[str], object]) -> Iter
             watchdog.relay.join(REPORT_SECONDS)  # a thread that is inside of torch aborts Python's exit
 
 
+def arrival() -> AbstractContextManager[None]:
+    """Limits the wait for the other processes. Before a later training, their heartbeats count instead."""
+    problem = (
+        f"not all processes of the training have arrived after {ARRIVAL_SECONDS} s: check the log and the drives of "
+        "those that do not say where they wait, and that all machines reach each other"
+    )
+    is_first = _watchdog and not _watchdog.relay
+    return _time_limit(ARRIVAL_SECONDS, "the other processes of the training", problem) if is_first else nullcontext()
+
+
 @contextmanager
 def first_exchange() -> Iterator[None]:
     """Limits the time of the block, which all processes must enter together. Afterwards, heartbeats are watched."""
+    subject, seconds = "the first exchange between the GPUs", FIRST_EXCHANGE_SECONDS
+    with _time_limit(seconds, subject, f"{subject} hangs after {seconds} s: {EXCHANGE_REMEDY}"):
+        yield
+    if _watchdog and not _watchdog.relay:
+        _watchdog.start()
+
+
+@contextmanager
+def _time_limit(seconds: int, awaited: str, problem: str) -> Iterator[None]:
     done = Event()
     if _watchdog:
-        Thread(target=_watchdog.watch_first_exchange, args=[done], daemon=True).start()
+        Thread(target=_watchdog.exit_unless, args=[done, seconds, problem], daemon=True).start()
     try:
-        with progress.waiting("waiting for the first exchange between the GPUs"):
+        with progress.waiting(f"waiting for {awaited}"):
             yield
     finally:
         done.set()
-    if _watchdog and not _watchdog.relay:
-        _watchdog.start()

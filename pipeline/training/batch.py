@@ -91,6 +91,10 @@ class Batch:
         # Find the faces on the CPU, because reading values from a GPU would wait for it
         faces = _face_points(window["faces"], halvings)
         window = {name: x.to(device, non_blocking=True) for name, x in window.items()}
+        if "optical_flow" not in window:
+            pixels = window["real"][..., 0]
+            window["optical_flow"] = pixels.new_zeros((*pixels.shape, 2), dtype=torch.float16)
+            window["confidence"] = pixels.new_zeros(pixels.shape)
         if halvings and p.downscaling == "paper":
             window = _downscale_window(window, kind, 2**halvings)
             halvings = 0
@@ -261,7 +265,7 @@ def batches(
     )
     for number in numbers:
         step, data_wait = windows.schedule[number], Stopwatch(devices.device)
-        if on_gpu and step.done == 0:  # PyTorch would keep the pinned memory for the windows of the last phase
+        if on_gpu and step.done == 0 and not only_one_ahead:  # PyTorch would keep the last phase's pinned memory
             torch._C._host_emptyCache()
         window = next(loaded)
         data_wait.stop()

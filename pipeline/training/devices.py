@@ -51,10 +51,11 @@ class Devices:
         # The other processes wait while the first one validates and saves. That may exceed NCCL's default of
         # 10 minutes, so the watchdog detects hangs instead.
         long_timeout = InitProcessGroupKwargs(timeout=timedelta(days=1))
-        self._accelerator = Accelerator(cpu=self.device.type == "cpu", kwargs_handlers=[long_timeout])
+        with watchdog.arrival():
+            self._accelerator = Accelerator(cpu=self.device.type == "cpu", kwargs_handlers=[long_timeout])
+            self._on_cpu = distributed.new_group(backend="gloo", timeout=long_timeout.timeout)
+            distributed.barrier(group=self._on_cpu)
         self.device = self._accelerator.device
-        self._on_cpu = distributed.new_group(backend="gloo", timeout=long_timeout.timeout)
-        distributed.barrier(group=self._on_cpu)
         with watchdog.first_exchange():
             try:
                 self.mean(torch.zeros(FIRST_EXCHANGE_VALUES, device=self.device))[0].item()

@@ -4,7 +4,7 @@ Preparing a reference takes as long as a training step. So a pool of references 
 gradually. The pool depends only on the seed and the step.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import replace
 from functools import cached_property, lru_cache
 
@@ -25,7 +25,7 @@ from pipeline.preprocessing.keypoint_warp.geometry import Points, as_xy
 from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HANDS, TRUNK
 from pipeline.training.augmentation import random_dropped_parts, random_recolouring, random_spacing, random_transform
 from pipeline.training.schedule import TrainingStep
-from pipeline.training.windows import Excerpt, Window, Windows, no_flow
+from pipeline.training.windows import Excerpt, Window, Windows
 from pipeline.vision import warping
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import dilated
@@ -89,8 +89,8 @@ class KeypointWindows(Windows):
             window["real"] = torch.from_numpy(target)[None]
         return window
 
-    def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
-        return super()._flow(excerpt, step, strides) if step.sequence_frames > 1 else no_flow(excerpt, step)
+    def _uses_flow(self, excerpt: Excerpt, step: TrainingStep) -> bool:
+        return step.sequence_frames > 1
 
     @cached_property
     def _frames(self) -> dict[str, range]:

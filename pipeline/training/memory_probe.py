@@ -1,7 +1,8 @@
 """Tests whether the phases of a training fit into the GPU's memory, and which of them need gradient checkpointing."""
 
 import gc
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, nullcontext
 from dataclasses import dataclass
 from itertools import accumulate, pairwise
 from math import inf
@@ -9,6 +10,7 @@ from typing import Any
 
 import pandas as pd
 import torch
+from torch.nn.modules.module import register_module_forward_pre_hook
 
 from pipeline import params
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory, with_unit
@@ -22,24 +24,51 @@ from pipeline.training.windows import window_size
 
 MAX_SHARE = 0.75
 """`checkpointing: auto` turns it off if tensors take less of the GPU's memory. CUDA and fragmentation need the rest."""
+OVERHEAD_SHARE = 0.15
+"""The allocator may take this much more than a probe's tensors, for fragmentation and cuDNN's workspaces."""
+SPARE_BYTES = 500_000_000
+"""Stays free in every probe, for what CUDA, cuDNN and NCCL allocate themselves."""
 
-MeasureShare = Callable[[params.Train, int], float]
-"""Takes late steps with these settings, of the phase with this number. Returns the share of memory that they need."""
+MeasureShare = Callable[[params.Train, int, float], float]
+"""Takes late steps with these settings, of the phase with this number. Returns the share of memory that they need.
+It may raise an out-of-memory error once they need more than the given share."""
 
 
 def measure_on_gpu(clips: pd.DataFrame, kind: MapKind, devices: Devices, **options: Any) -> MeasureShare:
     """`options` are those of `repeated_step` that choose the network."""
     options |= {"max_frames": int(clips["num_frames"].median()), "processes": devices.world_size}
 
-    def measure(p: params.Train, phase: int) -> float:
-        size = window_size(p, clips)
-        take = repeated_step(p, kind, size, devices.device, phase=phase, with_diagnostics=True, **options)
-        take()  # for each new shape, cuDNN's autotuning takes all memory that is free
-        torch.cuda.reset_peak_memory_stats()
-        take()  # with the state that the first step gave to the optimizers
-        return torch.cuda.max_memory_allocated() / torch.cuda.get_device_properties(devices.device).total_memory
+    def measure(p: params.Train, phase: int, max_share: float) -> float:
+        size, total = window_size(p, clips), torch.cuda.get_device_properties(devices.device).total_memory
+
+        def stop_at_limit(*_: object) -> None:
+            """Stops while cuDNN still has room for autotuning, because the training reuses the plans that it finds."""
+            if torch.cuda.memory_allocated() > max_share * total:
+                raise torch.OutOfMemoryError
+
+        has_hook = max_share < inf and not p.compile  # a hook would make torch.compile recompile
+        hook = register_module_forward_pre_hook(stop_at_limit) if has_hook else nullcontext()
+        with hook, _allocator_limit(max_share + OVERHEAD_SHARE):
+            take = repeated_step(p, kind, size, devices.device, phase=phase, with_diagnostics=True, **options)
+            take()  # for each new shape, cuDNN's autotuning takes as much memory as it may
+            torch.cuda.reset_peak_memory_stats()
+            take()  # with the state that the first step gave to the optimizers
+        return torch.cuda.max_memory_allocated() / total
 
     return measure
+
+
+@contextmanager
+def _allocator_limit(share: float) -> Iterator[None]:
+    """Makes PyTorch's allocator fail above this share of the current GPU, and before the GPU is full."""
+    before = torch.cuda.get_per_process_memory_fraction()
+    free, total = torch.cuda.mem_get_info()
+    usable = max(0, free + torch.cuda.memory_reserved() - SPARE_BYTES)
+    torch.cuda.set_per_process_memory_fraction(min(before, share, usable / total))
+    try:
+        yield
+    finally:
+        torch.cuda.set_per_process_memory_fraction(before)
 
 
 @dataclass(frozen=True)
@@ -59,7 +88,7 @@ class MemoryProbe:
             return []
         plain = p.model_copy(update={"checkpointing": False})
         phases = self._remaining(p, "choosing the phases that need checkpointing")
-        return [phase for phase in phases if self._share(plain, phase) < MAX_SHARE]
+        return [phase for phase in phases if self._share(plain, phase, MAX_SHARE) < MAX_SHARE]
 
     def refuse_too_large(self, p: params.Train, fitting: Iterable[int] = ()) -> None:
         """Raises InputError if a phase runs out of memory. The message names settings that fit, if any do.
@@ -108,9 +137,9 @@ class MemoryProbe:
         phases = [number for number, (before, end) in bounds if max(before, self.done) < min(end, p.last_step)]
         return track(phases, title if self.devices.is_main else "", len(phases))
 
-    def _share(self, p: params.Train, phase: int) -> float:
+    def _share(self, p: params.Train, phase: int, max_share: float = inf) -> float:
         """Returns the largest share of memory that the phase needs on any GPU, or infinity if it does not fit."""
-        return self.devices.max(_measured_or_infinite(self.measure, p, phase))
+        return self.devices.max(_measured_or_infinite(self.measure, p, phase, max_share))
 
 
 def _change_settings(p: params.Train, changes: dict[str, Any]) -> params.Train:
@@ -120,9 +149,9 @@ def _change_settings(p: params.Train, changes: dict[str, Any]) -> params.Train:
 
 
 @slow_work()  # cuDNN tries its algorithms for each new shape
-def _measured_or_infinite(measure: MeasureShare, p: params.Train, phase: int) -> float:
+def _measured_or_infinite(measure: MeasureShare, p: params.Train, phase: int, max_share: float) -> float:
     try:
-        return measure(p, phase)
+        return measure(p, phase, max_share)
     except OwnCodeFailed as error:
         raise InputError(
             f"{error} (in the memory probe, whose frames and maps are blank: the code must accept them)"

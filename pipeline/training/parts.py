@@ -22,6 +22,7 @@ from pipeline.training import diagnostics, networks, setup
 from pipeline.training.batch import Batch, batches, sequence_starts
 from pipeline.training.devices import Devices
 from pipeline.training.diagnostics import fixed_window_number
+from pipeline.training.objectives import FrameObjective
 from pipeline.training.phase_cache import PhaseCache
 from pipeline.training.refiner_windows import BaseFrames, CoarseWindows, RefinerWindows
 from pipeline.training.schedule import Schedule, TrainingStep
@@ -199,7 +200,8 @@ def _part(
     trainer: Trainer, reader: type[Windows], p: params.Train, data: TrainingData, devices: Devices, **options: Any
 ) -> Part:
     options |= {"past_frames": trainer.generator.past_frames, "rank": devices.rank, "world_size": devices.world_size}
-    windows = reader(data.clips, data.optical_flow, data.maps, data.training, p, dataset=data.dataset, **options)
+    optical_flow = data.optical_flow if _needs_flow(trainer, p) else None
+    windows = reader(data.clips, optical_flow, data.maps, data.training, p, dataset=data.dataset, **options)
     test_windows = diagnostics.test_windows(windows, data.test) if reader.reads_test_clips else None
     if test_windows and test_windows.kind != data.kind:
         raise InputError(
@@ -207,6 +209,14 @@ def _part(
         )
     fixed_windows = diagnostics.fixed_windows(test_windows) if test_windows else None
     return Part(trainer, windows, Validation(windows, data.validation, trainer), test_windows, fixed_windows)
+
+
+def _needs_flow(trainer: Trainer, p: params.Train) -> bool:
+    """Returns whether the generator, a loss or a discriminator uses the real optical flow."""
+    measures_flicker = p.weights.temporal_warp or p.validation.measure == "temporal_warp"
+    judges_motion = p.group_strides or p.discriminators_see == "features"
+    in_losses = p.generator.warps or measures_flicker or judges_motion or p.own_terms()
+    return trainer.generator.sees_real_flow or bool(in_losses and isinstance(trainer.objective, FrameObjective))
 
 
 def _folder_of_base_frames(work: Path) -> Path:

@@ -34,7 +34,7 @@ from pipeline.runtime.progress import track
 from pipeline.training.augmentation import random_transform
 from pipeline.training.schedule import TrainingStep
 from pipeline.training.trainer import Trainer
-from pipeline.training.windows import COARSE_MAPS, Excerpt, Window, Windows, no_flow
+from pipeline.training.windows import COARSE_MAPS, Excerpt, Window, Windows
 from pipeline.vision import warping
 
 SALIENCE_STRIDE = 4
@@ -77,16 +77,16 @@ class CoarseWindows(Windows):
         maps = {condition.name: window.pop(condition.name) for condition in self.kind}
         small = {COARSE_MAPS: coarse_input(maps, self.kind, factor).movedim(1, -1)}
         small["faces"] = window.pop("faces") // factor
-        small["confidence"] = subsample(window.pop("confidence"), factor)
+        if "confidence" in window:
+            small["confidence"] = subsample(window.pop("confidence"), factor)
         for name in window.keys() & {"before", "real", GUIDANCE}:
             small[name] = torch.from_numpy(_downscale_frames(window.pop(name).numpy(), factor))
         for name, flow in window.items():
             small[name] = torch.unflatten(subsample(flow.flatten(0, -4), factor), 0, flow.shape[:-3]) / factor
         return [small]
 
-    def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
-        is_only_first_frame = step.sequence_frames == 1 and not excerpt.past_frames
-        return no_flow(excerpt, step) if is_only_first_frame else super()._flow(excerpt, step, strides)
+    def _uses_flow(self, excerpt: Excerpt, step: TrainingStep) -> bool:
+        return step.sequence_frames > 1 or excerpt.past_frames > 0
 
 
 @dataclass
@@ -202,9 +202,8 @@ class RefinerWindows(Windows):
             masks.append(condition.salient_pixels(frame_map[::SALIENCE_STRIDE, ::SALIENCE_STRIDE]))
         return np.argwhere(np.any(masks, axis=0)) * SALIENCE_STRIDE
 
-    def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
-        is_used = step.sequence_frames > 1 and (self.p.weights.temporal_warp or self.p.own_terms())
-        return super()._flow(excerpt, step, strides) if is_used else no_flow(excerpt, step)
+    def _uses_flow(self, excerpt: Excerpt, step: TrainingStep) -> bool:
+        return step.sequence_frames > 1 and bool(self.p.weights.temporal_warp or self.p.own_terms())
 
 
 def _moved_to(
@@ -253,5 +252,7 @@ def _downscale_frames(frames: UInt8[np.ndarray, "t h w c"], factor: int) -> UInt
 
 def _cropped(window: Window, crop: Transform) -> Window:
     cropped = {name: x if name == "faces" else x[:, crop.rows, crop.columns] for name, x in window.items()}
+    if "confidence" not in window:
+        return cropped
     confidence = crop.confidence(window["confidence"].numpy(), cropped["optical_flow"].float().numpy())
     return cropped | {"confidence": torch.from_numpy(confidence)}

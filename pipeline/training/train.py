@@ -17,7 +17,7 @@ from models.frame_generator import FrameGenerator
 from models.video_generator import VideoGenerator
 from pipeline import params, paths
 from pipeline.context import TrainingContext
-from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory
+from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory, one_line
 from pipeline.inference.generator import update_description
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import gpu_checks, log
@@ -254,4 +254,5 @@ def _explain_too_large(p: params.Train, device: str) -> Iterator[None]:
             remedies.insert(0, f"train.precision {gpu_checks.half_precision()}")
         if p.checkpointing is not True and p.generator.norm != "batch":
             remedies.insert(0, "train.checkpointing true")
+        log.note(f"{type(error).__name__}: {one_line(error)}")
         raise InputError(f"out of memory on {device}; these settings need less: {', '.join(remedies)}") from None

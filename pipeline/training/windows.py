@@ -55,6 +55,7 @@ real                       uint8 b t h w 3     the frames to generate
 before                     uint8 b _ h w 3     real frames before `real`, as far as needed and available
 optical_flow               float16 b t h w 2   from each frame to the one before, in pixels
 confidence                 uint8 b t h w       0 to 255; 0 for a first frame without past frames
+                           Both are missing in steps that do not use them.
 group_flow/STRIDE          float16 b groups 2 h w 2   between the three frames of each group, see `frame_groups`
 label, edge, ...           maps of `real` and of the past frames that the generator sees, see `maps_as_tensors`
 coarse/maps                float32 b _ h w c   the result of `coarse_input`, in place of these maps
@@ -134,7 +135,7 @@ class Windows(Dataset[Window]):
 
         `index` lists the clips, and the first frame (`start`) and length (`num_frames`) of the part to use.
 
-        `past_frames`: number of past frames that the generator sees.
+        `optical_flow` is None if the training uses none. `past_frames`: number of past frames that the generator sees.
         `rank` of `world_size`: this process, if several train together.
         `dataset`: the output of that stage, for `train.generator.reference`.
         """
@@ -278,12 +279,17 @@ class Windows(Dataset[Window]):
             "real": rgb[before:],
             "faces": self._faces(excerpt, frames),
             **self._maps(excerpt, excerpt.map_frames(range(first - self.past_frames, end))),
-            **self._flow(excerpt, step, strides),
+            **(self._flow(excerpt, step, strides) if self.optical_flow and self._uses_flow(excerpt, step) else {}),
         }
+
+    def _uses_flow(self, excerpt: Excerpt, step: TrainingStep) -> bool:
+        """Only a custom loss gets the optical flow of a single frame without a past."""
+        has_past = step.first_frame > 0 or excerpt.past_frames > 0
+        return has_past or step.phase.window_frames > 1 or bool(self.p.own_terms())
 
     def _flow(self, excerpt: Excerpt, step: TrainingStep, strides: Sequence[int]) -> Window:
         """Reads the optical flow between successive frames, and within the groups of the video discriminators."""
-        assert self.optical_flow  # only edits have none
+        assert self.optical_flow
         stored = arrays.reading(self.optical_flow / excerpt.clip / "optical_flow.zip")
         end = step.first_frame + step.phase.window_frames
         frames = excerpt.frames(range(step.first_frame, end))
@@ -338,22 +344,10 @@ def window_size(p: params.Train, clips: pd.DataFrame) -> tuple[int, int]:
     return width, height
 
 
-def no_flow(excerpt: Excerpt, step: TrainingStep) -> Window:
-    """Returns optical flow without any confidence, for steps whose losses do not need the stored flow."""
-    shape = step.phase.window_frames, *excerpt.transform.size
-    flow, confidence = np.zeros((*shape, 2), np.float16), np.zeros(shape, np.uint8)
-    return {"optical_flow": torch.from_numpy(flow), "confidence": torch.from_numpy(confidence)}
-
-
 def single_frames(window: Window) -> Window:
     """Adds what a window has beside `real` and the maps, for frames without a past."""
     real = window["real"]
-    return window | {
-        "before": real[:, :0],
-        "faces": torch.full((len(real), 1, 2), -1, dtype=torch.int16),
-        "optical_flow": torch.zeros(*real.shape[:-1], 2, dtype=torch.float16),
-        "confidence": torch.zeros(real.shape[:-1], dtype=torch.uint8),
-    }
+    return window | {"before": real[:, :0], "faces": torch.full((len(real), 1, 2), -1, dtype=torch.int16)}
 
 
 def frame_groups(step: TrainingStep, stride: int) -> list[tuple[int, ...]]:

@@ -12,7 +12,9 @@ import os
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import cache
+from multiprocessing.pool import ThreadPool
 from pathlib import Path
+from time import monotonic
 from typing import Any
 
 from pipeline import paths
@@ -21,11 +23,14 @@ from pipeline.io import folders, manifest, outputs, tables
 from pipeline.runtime import fingerprint, source_code
 from pipeline.runtime.hashing import file_sha256, key_of
 from pipeline.runtime.progress import track
+from pipeline.runtime.resources import cores
 
 root = folders.root
 
 MANY_FILES = 1000
 """With more new files, a scan shows its progress."""
+SAVE_SECONDS = 30
+"""A scan saves its hashes this often, in case it is killed."""
 
 OWN_LABELS = "/labels/"
 """Paths of raw files are relative, so they do not begin with a slash."""
@@ -52,16 +57,17 @@ def run(
         known = json.loads(cache_file.read_text())
     files: dict[str, list[Any]] = {}  # path -> [bytes, [modification time, time of the last change], sha256]
     path_of = _paths_by_name(path) if path else {}
+    last_rows = []
+    with suppress(InputError):  # the scan replaces a damaged table
+        last_rows = last_scan(dataset)
     if path and path.is_dir():
-        _require_no_emptied_folder(dataset, path, path_of)
+        _require_no_emptied_folder(dataset, path, path_of, last_rows)
     for setting, other in (others or {}).items():
         if not other.exists():
             raise InputError(f"datasets.{dataset}.source.{setting}: there is no folder or file {other}")
         path_of |= {f"/{setting}/{name}": file for name, file in _paths_by_name(other).items()}
     skipped = unused([*path_of]) if unused else set()
-    for name, file in track(
-        path_of.items(), "scanning" if len(path_of) - len(known) > MANY_FILES else "", len(path_of)
-    ):
+    for name, file in path_of.items():
         try:
             name.encode()
             state = os.stat(file)  # noqa: PTH116
@@ -71,20 +77,52 @@ def run(
             folders.raise_unreadable(error)
         version = [state.st_size, [state.st_mtime_ns, state.st_ctime_ns]]
         old = known.get(name, [])
-        if name in skipped:
-            files[name] = [*version, ""]
-        elif old[:2] == version and old[2]:  # unchanged, and hashed before
-            files[name] = old
-        else:
-            files[name] = [*version, file_sha256(Path(file))]
-    rows = [{"path": name, "bytes": size, "sha256": sha256} for name, (size, _, sha256) in files.items()]
-    if files != known:
-        with outputs.replacing(cache_file) as new:
-            new.write_text(json.dumps(files))
+        files[name] = old if old[:2] == version else [*version, ""]
+    new = {name: Path(path_of[name]) for name, (_, _, sha256) in files.items() if not (sha256 or name in skipped)}
+    if new or files != known:
+        _add_hashes(files, new, cache_file)
+    rows = [
+        {"path": name, "bytes": size, "sha256": "" if name in skipped else sha256}
+        for name, (size, _, sha256) in files.items()
+    ]
     rows += _own_label_rows(dataset)
+    if skipped and _has_only_more_hashes(last_rows, rows):  # DVC would take a new table for changed footage
+        rows = last_rows
     if not dry:
         manifest.write_table(paths.files_table(dataset), rows, ["path", "bytes", "sha256"])
     return rows
+
+
+def _add_hashes(files: dict[str, list[Any]], new: dict[str, Path], cache_file: Path) -> None:
+    """Hashes the `new` files on all cores, and saves `files` with their hashes, also if it is interrupted."""
+
+    def save() -> float:
+        with outputs.replacing(cache_file) as unfinished:
+            unfinished.write_text(json.dumps(files))
+        return monotonic()
+
+    saved_at = monotonic()
+    # Unlike ThreadPoolExecutor, this pool does not wait for the end of a long video after Ctrl-C.
+    with outputs.clean_up_on_signals(), ThreadPool(cores()) as pool:
+        try:
+            hashes = pool.imap_unordered(lambda name: (name, file_sha256(new[name])), new)
+            for name, sha256 in track(hashes, "scanning" if len(new) > MANY_FILES else "", len(new)):
+                files[name][2] = sha256
+                if monotonic() - saved_at > SAVE_SECONDS:
+                    saved_at = save()
+        finally:
+            save()
+
+
+def _has_only_more_hashes(old_rows: list[manifest.Row], rows: list[manifest.Row]) -> bool:
+    pairs = zip(old_rows, rows, strict=False)
+    return len(old_rows) == len(rows) and all(row in (old, old | {"sha256": ""}) for old, row in pairs)
+
+
+def require_hashes(files: Iterable[str], hashes: Mapping[str, str], dataset: str) -> None:
+    """Raises InputError if the settings use a file that was unused at the last scan."""
+    if unhashed := next((file for file in files if not hashes[file]), None):
+        raise InputError(f"{unhashed} was left out at the last scan: run `vid2vid scan {dataset}`")
 
 
 def _missing_footage_error(dataset: str, path: Path | None) -> InputError:
@@ -92,11 +130,9 @@ def _missing_footage_error(dataset: str, path: Path | None) -> InputError:
     return InputError(f"datasets.{dataset}.source.path: {path} is not a folder or file with footage{advice}")
 
 
-def _require_no_emptied_folder(dataset: str, path: Path, present: Iterable[str]) -> None:
+def _require_no_emptied_folder(dataset: str, path: Path, present: Iterable[str], last_rows: list[manifest.Row]) -> None:
     """Raises InputError if a subfolder had files at the last scan, and is empty now. Its drive may not be mounted."""
-    scanned = []
-    with suppress(InputError):  # the scan replaces a damaged table
-        scanned = [row["path"] for row in last_scan(dataset) if is_in_source(row["path"])]
+    scanned = [row["path"] for row in last_rows if is_in_source(row["path"])]
     for folder in sorted(_folders(scanned) - _folders(present)):
         if (path / folder).is_dir():
             raise InputError(

@@ -103,14 +103,6 @@ def _as_listed(
     return {name: "all" if split_of.get(name) == "test" else frames for name, frames in used.items()}
 
 
-def leaves_out_most(source: params.Frames | params.VideoFiles) -> bool:
-    """Returns whether the table `source.sequences` gives more than half of its rows the split `none`."""
-    if not source.sequences:
-        return False
-    splits = list(_read_split_table(paths.raw(source.sequences), (), "sequences").values())
-    return 2 * splits.count("none") > len(splits)
-
-
 def _read_split_table(path: Path, sequences: Collection[str], setting: str = "splits") -> dict[str, str]:
     """Returns the split of each sequence in the table."""
     if not path.is_file():

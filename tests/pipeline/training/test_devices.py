@@ -2,6 +2,7 @@
 
 import os
 import subprocess
+import sys
 from threading import Event
 from unittest.mock import Mock
 
@@ -11,6 +12,7 @@ import torch
 from pipeline.errors import InputError
 from pipeline.runtime import watchdog
 from pipeline.training.devices import Devices
+from tests.support.clone import free_port
 
 REMEDY = "NCCL_P2P_DISABLE=1, and check that /dev/shm"
 
@@ -67,3 +69,37 @@ def test_a_further_process_does_not_repeat_the_random_numbers_of_another(acceler
     devices.rank, own = 1, torch.manual_seed(2).get_state()
     devices.set_rng_states({"cpu": of_first[None]})
     assert torch.equal(torch.get_rng_state(), own)
+
+
+STARTS = """
+import os, time
+import accelerate
+from pipeline.runtime import watchdog
+from pipeline.training import devices
+
+watchdog.ARRIVAL_SECONDS, watchdog.REPORT_SECONDS = 8, 0.5
+if os.environ["RANK"] == "1":
+    devices.distributed.barrier = lambda **_: time.sleep(600)
+with watchdog.watching(1800, lambda message: print(message, flush=True)):
+    devices.Devices("cpu")
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.spawn
+@pytest.mark.parametrize("ranks", ["0", "1", "01"], ids=["second is missing", "first is missing", "second hangs"])
+def test_a_process_that_does_not_arrive_ends_the_others(ranks):
+    shared = {"WORLD_SIZE": "2", "LOCAL_WORLD_SIZE": "2", "MASTER_ADDR": "127.0.0.1", "MASTER_PORT": str(free_port())}
+    variables = [{**os.environ, **shared, "RANK": rank, "LOCAL_RANK": rank} for rank in ranks]
+    command = [sys.executable, "-c", STARTS]
+    processes = [subprocess.Popen(command, env=own, stdout=subprocess.PIPE, text=True) for own in variables]
+    printed = "".join(process.communicate()[0] for process in processes)
+    assert {process.returncode for process in processes} == {1}
+    assert "not all processes of the training have arrived after 8 s" in printed
+
+
+def test_the_wait_for_a_later_training_has_no_limit_of_its_own(monkeypatch):
+    monkeypatch.setattr(watchdog, "_watchdog", Mock())  # its heartbeats are relayed
+    with watchdog.arrival():
+        pass
+    watchdog._watchdog.exit_unless.assert_not_called()

@@ -1,4 +1,5 @@
 from functools import partial
+from math import inf
 from types import SimpleNamespace
 
 import pytest
@@ -10,12 +11,13 @@ from models.baselines.covst import Covst
 from models.video_generator import VideoGenerator
 from pipeline import paths
 from pipeline.context import TrainingContext
-from pipeline.errors import InputError
+from pipeline.errors import InputError, is_out_of_memory
 from pipeline.training import blank_steps
 from pipeline.training.devices import Devices
 from pipeline.training.memory_probe import MemoryProbe, measure_on_gpu
 from pipeline.training.schedule import Schedule
 from pipeline.training.trainer import Trainer
+from tests.fake_gpu import ALLOCATOR_LIMITS
 from tests.support.tiny_trainings import PHASES, section, weights
 from tests.support.training_ranks import double_precision
 
@@ -26,6 +28,8 @@ def card(monkeypatch):
     monkeypatch.setattr(torch.cuda, "reset_peak_memory_stats", lambda: None)
     monkeypatch.setattr(torch.cuda, "max_memory_allocated", lambda: 1)
     monkeypatch.setattr(torch.cuda, "get_device_properties", lambda _: SimpleNamespace(total_memory=2))
+    for name, function in ALLOCATOR_LIMITS.items():
+        monkeypatch.setattr(torch.cuda, name, function)
     monkeypatch.setattr("gc.collect", lambda: None)  # it takes long in the process of the tests
 
 
@@ -38,6 +42,8 @@ def test_blank_windows_have_the_form_of_real_ones(folder, from_nothing):
         blank = blank_steps.blank_window(
             windows.schedule[number], p, folder.kind, tuple(real["real"].shape[3:1:-1]), past=2, sequences=2
         )
+        if real["real"].shape[1] == 1 and not real["before"].shape[1]:  # a frame without a past
+            del blank["optical_flow"], blank["confidence"]
         assert {name: (x.shape, x.dtype) for name, x in blank.items()} == {
             name: (x.shape, x.dtype) for name, x in real.items()
         }
@@ -80,7 +86,7 @@ def test_late_steps_of_all_phases_can_be_taken_with_blank_frames(folder, network
     ],
 )
 def test_settings_that_do_not_fit_are_refused_with_those_that_do(needed, message):
-    def take_step(p, phase):
+    def take_step(p, phase, _max_share):
         of_phase = p.phases()[phase]
         if any(getattr(of_phase, name, getattr(p, name)) != value for name, value in needed.items()):
             raise torch.OutOfMemoryError
@@ -100,7 +106,7 @@ def test_settings_that_do_not_fit_are_refused_with_those_that_do(needed, message
     [("cuda", True, "bfloat16"), ("cuda", False, "float16"), ("cpu", False, "bfloat16")],
 )
 def test_the_recommended_precision_suits_the_device(device, has_bfloat16, precision, monkeypatch):
-    def take_step(p, phase):
+    def take_step(p, phase, _max_share):
         if p.precision == "float32":
             raise torch.OutOfMemoryError
         return 0.5
@@ -113,7 +119,7 @@ def test_the_recommended_precision_suits_the_device(device, has_bfloat16, precis
 
 
 def test_a_batch_that_cuda_cannot_index_does_not_fit():
-    def take_step(p, phase):
+    def take_step(p, phase, _max_share):
         if p.batch_size > 1:
             raise RuntimeError("input tensor must fit into 32-bit index math")
         return 0.5
@@ -136,7 +142,7 @@ def test_a_loss_that_fails_on_blank_frames_is_told_why(folder, tmp_path):
 )
 def test_only_phases_with_remaining_steps_are_probed(done, stop_at, expected, monkeypatch):
     probed, p = [], section(**PHASES, stop_at=stop_at)  # the phases end with the steps 3, 5 and 9
-    MemoryProbe(lambda _, phase: probed.append(phase) or 0.5, Devices("cpu"), done).refuse_too_large(p)
+    MemoryProbe(lambda _, phase, _max_share: probed.append(phase) or 0.5, Devices("cpu"), done).refuse_too_large(p)
     assert probed == expected
 
 
@@ -158,7 +164,7 @@ def test_a_resumed_training_is_refused_if_the_aucs_of_a_later_phase_do_not_fit(f
 
 
 def test_auto_keeps_checkpointing_from_three_quarters_of_the_memory_on():
-    def measure(p, phase):
+    def measure(p, phase, _max_share):
         if phase == 2 and not p.checkpointing:
             raise torch.OutOfMemoryError
         return 0.9 if p.checkpointing else [0.74, 0.75][phase]
@@ -186,3 +192,41 @@ def test_a_training_switches_to_auto_and_recomputes_only_in_the_other_phases(fol
         switched = weights(folder.train("auto", **PHASES, checkpointing="auto"))
     assert steps == [3, 4, 5, 6, 7, 8, 9] and recomputing == {3, 6, 7, 8, 9}
     torch.testing.assert_close(switched, expected, rtol=0, atol=1e-6)
+
+
+@pytest.mark.parametrize(("max_share", "cap", "num_layers"), [(0.75, 0.9, 8), (inf, 0.95, 20)])
+def test_the_probe_ends_at_its_limit_and_leaves_memory_free(folder, monkeypatch, max_share, cap, num_layers):
+    """On a card of 20 GB, of which CUDA has taken 0.5. Each layer keeps 2 GB."""
+    caps, layers, layer = [], [], torch.nn.Identity()
+    layer.register_forward_hook(lambda *_: layers.append(1))
+    monkeypatch.setattr(torch.cuda, "get_device_properties", lambda _: SimpleNamespace(total_memory=20e9))
+    monkeypatch.setattr(torch.cuda, "mem_get_info", lambda: (19.5e9, 20e9))
+    monkeypatch.setattr(torch.cuda, "memory_allocated", lambda: 2e9 * len(layers))
+    monkeypatch.setattr(torch.cuda, "set_per_process_memory_fraction", caps.append)
+
+    def take():
+        for _ in range(20):
+            layer(0)
+        raise torch.OutOfMemoryError
+
+    monkeypatch.setattr("pipeline.training.memory_probe.repeated_step", lambda *_, **__: take)
+    with pytest.raises(torch.OutOfMemoryError):
+        measure_on_gpu(folder.index, folder.kind, Devices("cpu"))(section(), 0, max_share)
+    assert caps == pytest.approx([cap, 1.0]) and len(layers) == num_layers
+    layer(0)  # the limit has ended
+
+
+@pytest.mark.parametrize(
+    ("message", "free", "expected"),
+    [
+        ("FIND was unable to find an engine to execute this computation", 1, True),
+        ("GET was unable to find an engine to execute this computation", 1, True),
+        ("FIND was unable to find an engine to execute this computation", 9, False),
+        ("cuDNN error: CUDNN_STATUS_INTERNAL_ERROR_DEVICE_ALLOCATION_FAILED", 9, True),
+        ("cuDNN error: CUDNN_STATUS_NOT_SUPPORTED", 1, False),
+    ],
+)
+def test_a_missing_engine_of_cudnn_is_a_lack_of_memory_only_on_a_busy_card(monkeypatch, message, free, expected):
+    monkeypatch.setattr(torch.cuda, "is_initialized", lambda: True)
+    monkeypatch.setattr(torch.cuda, "mem_get_info", lambda: (free, 10))
+    assert is_out_of_memory(RuntimeError(message)) == expected

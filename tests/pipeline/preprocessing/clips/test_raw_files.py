@@ -2,15 +2,20 @@ import hashlib
 import json
 import os
 import re
+import signal
+import subprocess
 import sys
+from threading import Barrier
 
 import pytest
 
 from pipeline import paths
+from pipeline.engine import raw_scan
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.preprocessing.clips import raw_files
 from pipeline.runtime.hashing import file_sha256
+from tests.conftest import REPOSITORY, change_params
 
 
 def test_scan_hashes_only_changed_files(project, monkeypatch):
@@ -115,3 +120,69 @@ def test_a_file_is_read_again_only_if_it_or_the_settings_change(project):
     assert (found("a"), found("a"), len(calls)) == ("1", "1", 1)
     file.write_text("22")
     assert (found("a"), found("b"), len(calls)) == ("22", "22", 3)
+
+
+def write_files(folder, names):
+    for name in names:
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text(name)
+
+
+def test_files_are_hashed_at_the_same_time(project, monkeypatch):
+    write_files(project / "raw", "abc")
+    together = Barrier(3, timeout=60)
+    monkeypatch.setattr(raw_files, "cores", lambda: 3)
+    monkeypatch.setattr(raw_files, "file_sha256", lambda path: (together.wait(), file_sha256(path))[1])
+    hashes = [row["sha256"] for row in raw_files.run("mine", project / "raw")]
+    assert hashes == [hashlib.sha256(name.encode()).hexdigest() for name in "abc"]
+
+
+INTERRUPTED = """
+import os, signal, sys, time
+from pathlib import Path
+from pipeline.preprocessing.clips import raw_files
+
+def track(hashes, *_):
+    yield next(hashes)
+    os.kill(os.getpid(), number)
+    yield from hashes
+
+number, file_sha256 = int(sys.argv[1]), raw_files.file_sha256
+signal.signal(signal.SIGINT, signal.default_int_handler)
+raw_files.track, raw_files.cores = track, lambda: 1
+raw_files.file_sha256 = lambda path: time.sleep(600) if path.name == "c" else file_sha256(path)
+if number == signal.SIGKILL:
+    raw_files.SAVE_SECONDS = 0
+raw_files.run("mine", Path("raw"))
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.spawn
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM, signal.SIGKILL])
+def test_an_interrupted_scan_ends_at_once_and_keeps_its_hashes(project, monkeypatch, number):
+    write_files(project / "raw", "ad")
+    raw_files.run("mine", project / "raw")
+    write_files(project / "raw", "bc")
+    variables = {**os.environ, "PYTHONPATH": str(REPOSITORY)}
+    ended = subprocess.run([sys.executable, "-c", INTERRUPTED, str(int(number))], env=variables, timeout=120)
+    assert ended.returncode in (-number, 128 + number)
+    hashed = []
+    monkeypatch.setattr(raw_files, "file_sha256", lambda path: hashed.append(path.name) or file_sha256(path))
+    raw_files.run("mine", project / "raw")
+    assert hashed == ["c"]
+
+
+def test_unused_media_are_not_read_and_a_table_that_has_their_hashes_stays(project):
+    snippets = [f"leftImg8bit_sequence/{split}/a/a_000000_000019_leftImg8bit.png" for split in ("test", "train")]
+    names = ["README", "gtFine_trainvaltest.zip", *snippets]
+    write_files(project / "raw", names)
+    paths.PARAMS.write_text((REPOSITORY / paths.PARAMS).read_text())
+    change_params(paths.PARAMS, {"datasets": {"smoke": {"source": None}}})
+    change_params(paths.PARAMS, {"datasets": {"smoke": {"source": {"kind": "cityscapes", "path": "raw"}}}})
+    assert [row["path"] for row in raw_scan.list_raw_files("smoke") if row["sha256"]] == [names[0], names[3]]
+    complete = raw_files.run("smoke", project / "raw")
+    assert all(row["sha256"] for row in complete)
+    assert raw_scan.list_raw_files("smoke") == complete == raw_files.last_scan("smoke")
+    (project / "raw" / names[3]).write_text(names[3].upper())
+    assert raw_scan.list_raw_files("smoke")[3]["sha256"] == file_sha256(project / "raw" / names[3])
