@@ -46,6 +46,7 @@ PARAMETERS = """
         sync: Pull with git and DVC before the run. Commit and push its results afterwards.
         dry: Only list the stages that would run, and why.
         recompute: A stage to recompute, with all later ones. It changes params.yaml.
+        quick: Add an entry of the paper as a small run for a CPU. Needed once, like `path`.
 """
 
 
@@ -74,9 +75,10 @@ def preprocess(
     sync: bool = False,
     dry: bool = False,
     recompute: str | None = None,
+    quick: bool = False,
 ) -> State[Any]:
     """Turns raw video into the dataset that a model is trained on."""
-    return run_up_to(all_up_to("dataset"), dataset, path, trial, sync=sync, dry=dry, recompute=recompute)
+    return run_up_to(all_up_to("dataset"), dataset, path, trial, sync=sync, dry=dry, recompute=recompute, quick=quick)
 
 
 @_as_flow
@@ -87,9 +89,12 @@ def train(
     sync: bool = False,
     dry: bool = False,
     recompute: str | None = None,
+    quick: bool = False,
 ) -> State[Any]:
     """Runs all stages up to the trained networks."""
-    return run_up_to(["train", "train_image_generator"], dataset, path, trial, sync=sync, dry=dry, recompute=recompute)
+    return run_up_to(
+        ["train", "train_image_generator"], dataset, path, trial, sync=sync, dry=dry, recompute=recompute, quick=quick
+    )
 
 
 @_as_flow
@@ -101,6 +106,7 @@ def evaluate(
     allow_training: bool = True,
     dry: bool = False,
     recompute: str | None = None,
+    quick: bool = False,
 ) -> State[Any]:
     """Runs the stages that the report needs. The quality page is not among them.
 
@@ -108,7 +114,15 @@ def evaluate(
         allow_training: With false, a model that is out of date is an error.
     """
     return run_up_to(
-        ["report"], dataset, path, trial, sync=sync, dry=dry, recompute=recompute, allow_training=allow_training
+        ["report"],
+        dataset,
+        path,
+        trial,
+        sync=sync,
+        dry=dry,
+        recompute=recompute,
+        quick=quick,
+        allow_training=allow_training,
     )
 
 
@@ -166,10 +180,11 @@ def _run(
     dry: bool = False,
     recompute: str | None = None,
     allow_training: bool = True,
+    quick: bool = False,
 ) -> State[Any]:
     dataset = targets[0].dataset
     if dry:  # it changes nothing, so it does not wait
-        driver.check_options(dataset, path, recompute, dry=True, trial=trial, sync=sync)
+        driver.check_options(dataset, path, recompute, dry=True, trial=trial, sync=sync, quick=quick)
         count = driver.show_dry_run(
             targets, recomputing.with_request(recompute, targets), allow_training=allow_training
         )
@@ -178,9 +193,9 @@ def _run(
     with run_queue.taking_turn(dataset, f"{flow_run.flow_name}/{dataset}", display):
         signal.signal(signal.SIGTERM, on_sigterm)
         subprocesses.terminate_when(display.cancelled.is_set)
-        driver.check_options(dataset, path, recompute, dry=False, trial=trial, sync=sync)
+        driver.check_options(dataset, path, recompute, dry=False, trial=trial, sync=sync, quick=quick)
         if not sync:  # the pull may bring the dataset
-            driver.add_missing(dataset, path)
+            driver.add_missing(dataset, path, quick=quick)
         if trial:
             return _rehearse([target.stage for target in targets], dataset, display)
         if recompute:

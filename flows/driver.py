@@ -26,7 +26,7 @@ from pipeline.engine.unused_stages import is_unused, skip_if_unused
 from pipeline.engine.workers import pool
 from pipeline.errors import InputError, with_unit
 from pipeline.io.store import Store
-from pipeline.params.file import Params, load
+from pipeline.params.file import GPU_ENTRIES, Params, load
 from pipeline.preprocessing import backends
 from pipeline.project import add_dataset, demos, new_dataset, stage_files, typed_entries
 from pipeline.project.create import create_if_missing
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     from flows.run_display import RunDisplay
 
 
-def add_missing(dataset: str, path: Path | None) -> None:
+def add_missing(dataset: str, path: Path | None, *, quick: bool = False) -> None:
     """Adds a demo or an entry of the catalog to params.yaml, and creates the project for it if there is none."""
     if not paths.PARAMS.exists():
         examples = load(paths.release("params.yaml"))
@@ -47,17 +47,22 @@ def add_missing(dataset: str, path: Path | None) -> None:
     if dataset in demos.DEMOS:
         return demos.add_missing(dataset)
     all_params = load(paths.PARAMS)
-    if dataset in all_params.datasets() or dataset not in all_params.catalog():
+    is_new = dataset in all_params.catalog() and dataset not in all_params.datasets()
+    if not (is_new or (quick and all_params.is_for_gpus(dataset))):
         return new_dataset.require_path(dataset, path)
-    add_dataset.add_from_catalog(dataset, path)
+    add_dataset.add_from_catalog(dataset, path, quick=quick)
 
 
 def check_options(
-    dataset: str, path: Path | None, recompute: str | None, *, dry: bool, trial: bool, sync: bool
+    dataset: str, path: Path | None, recompute: str | None, *, dry: bool, trial: bool, sync: bool, quick: bool = False
 ) -> None:
     """Raises InputError if the options of a run, or the parameters of a deployment, do not go together."""
     if recompute:
         require_stage(recompute)
+    if quick and dataset not in GPU_ENTRIES:
+        raise InputError(f"--quick only works with {', '.join(GPU_ENTRIES)}: for others, give it to `vid2vid new`")
+    if quick and (dry or trial or sync) and load(paths.PARAMS).is_for_gpus(dataset):
+        raise InputError("--dry, --trial and --sync change no setting: first add the entry with `vid2vid new --quick`")
     if dry or trial:
         load(paths.PARAMS).require(dataset)
         if path:
@@ -146,7 +151,7 @@ class _StageFailed(Exception):
 def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRun:
     """Scans the raw files, and finds what is out of date."""
     all_params = load(paths.PARAMS)
-    if targets[0].dataset in add_dataset.GPU_ENTRIES:
+    if targets[0].dataset in GPU_ENTRIES:
         add_dataset.warn_of_cpu(targets[0].dataset)
     stages = with_upstream(targets, all_params)
     datasets = sorted({stage.dataset for stage in stages})

@@ -28,6 +28,7 @@ def run(
     sync: bool = False,
     allow_training: bool = True,
     device: str | None = None,
+    quick: bool = False,
 ) -> int:
     """Runs a stage after all stages that it depends on, if they are out of date. Returns the exit status.
 
@@ -38,7 +39,7 @@ def run(
         require_stage(stage)
     stages = [stage] if stage else all_up_to("report")
     targets = [Target(name, dataset) for name in stages]
-    driver.check_options(dataset, path, recompute, dry=dry, trial=trial, sync=sync)
+    driver.check_options(dataset, path, recompute, dry=dry, trial=trial, sync=sync, quick=quick)
     if dry:
         with using_device(device):
             driver.show_dry_run(targets, recomputing.with_request(recompute, targets), allow_training=allow_training)
@@ -50,7 +51,7 @@ def run(
             return command.run(dataset, stages).show()
     with logged(dataset) as ending:
         if not sync:
-            driver.add_missing(dataset, path)  # what it writes must not depend on --device
+            driver.add_missing(dataset, path, quick=quick)  # what it writes must not depend on --device
         to_continue = SAME_COMMAND
         with using_device(device), run_queue.registered(dataset, "vid2vid run"):
             if recompute:

@@ -35,6 +35,7 @@ from flows.runner import ProjectRunner
 from pipeline import paths
 from pipeline.errors import InputError, one_line
 from pipeline.params.file import load
+from pipeline.params.sources import raw_path
 from pipeline.runtime import log
 
 FLOWS: tuple[Flow[..., Any], ...] = (preprocess, train, evaluate)
@@ -87,10 +88,10 @@ async def serve(names: DeploymentNaming, command: str) -> None:
     runner = ProjectRunner(POLL_SECONDS)
     deployed: list[str] = []  # names of datasets
     await deploy_new(runner, deployed, names)
-    print(
-        f"Ready. In another terminal: {command} deployment run preprocess/{names.prefix}{deployed[0]} --watch",
-        flush=True,
-    )
+    first, all_params = deployed[0], load(paths.PARAMS)
+    needs_path = first not in all_params.datasets() and raw_path(all_params.entry(first).source)
+    example = f"preprocess/{names.prefix}{first}{' --param path=FOLDER' if needs_path else ''}"
+    print(f"Ready. In another terminal: {command} deployment run {example} --watch", flush=True)
     watching = asyncio.create_task(watch_params(runner, deployed, names))
     running = asyncio.create_task(runner.start())
     try:

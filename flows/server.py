@@ -26,6 +26,7 @@ from flows.environment import API_URL, CLIENT_PASSWORD, DEFAULT_API_URL, REPORTS
 from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.params.file import load
+from pipeline.project.create import create_if_missing
 
 HOST = "127.0.0.1"
 MAX_START_SECONDS = 300.0
@@ -41,6 +42,7 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "", only: 
     """Runs Prefect on `port`, unless an `existing` server is used, and serves the reports on the next port."""
     if not re.fullmatch(r"[\w.-]*", prefix):
         raise InputError(f"--prefix {prefix}: use only letters, digits, dots, dashes and underscores")
+    create_if_missing()
     all_params = load(paths.PARAMS)  # before the server takes a minute to start
     if only is not None and only not in all_params.catalog():
         all_params.entry(only)  # rejects an unknown name

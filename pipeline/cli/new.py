@@ -136,9 +136,9 @@ GENERAL_OPTIONS = (
     Option(
         "--quick",
         "all",
-        "train only briefly, for a first result",
+        "train only briefly, for a first result; an entry of the paper gets small networks and a few clips",
         SWITCH,
-        remedy="with --like, train.step_share shortens the training",
+        works_with_like=True,
     ),
     Option(
         "--resolution",
@@ -250,7 +250,7 @@ def add_new(commands: Commands) -> None:
         commands, "new", "pipeline.cli.new_command:new", "add a video or a folder as a dataset to params.yaml"
     )
     new.add_argument("path", type=Path, nargs="?", help="a video, or a folder with the raw files")
-    new.add_argument("--name", required=True, help="name of the new dataset")
+    new.add_argument("--name", help="name of the new dataset; default with --like: that of the entry")
     what = new.add_mutually_exclusive_group(required=True)
     what.add_argument(
         "--task",

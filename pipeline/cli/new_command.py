@@ -10,13 +10,16 @@ from typing import Any
 
 from pipeline.cli.new import LIKE, OPTIONS, Option
 from pipeline.errors import InputError
+from pipeline.params.file import GPU_ENTRIES
 from pipeline.project import add_dataset
 from pipeline.project.choices import Choices
 from pipeline.project.create import create_if_missing
 from pipeline.tasks import LOW, TASKS, Task
 
 
-def new(path: Path | None, name: str, task: str | None, like: str | None, **arguments: Any) -> None:
+def new(path: Path | None, name: str | None, task: str | None, like: str | None, **arguments: Any) -> None:
+    if not (name := name or like):
+        raise InputError("--task needs a --name for the new dataset")
     given = {dest: value for dest, value in arguments.items() if value not in (None, "")}
     chosen = TASKS[task] if task else None
     _check_path(path, chosen, like)
@@ -25,11 +28,16 @@ def new(path: Path | None, name: str, task: str | None, like: str | None, **argu
     if "generator" in values:
         values["resolution"] = values.get("resolution") or LOW
     choices = Choices(**{field.name: values.pop(field.name) for field in fields(Choices) if field.name in values})
-    _check_values(choices, path, like)
+    quick = "quick" in given
+    _check_values(choices, path, like, quick=quick)
+    if like and quick and "weights_from" in given:
+        raise InputError("--weights-from does not work with --like and --quick, which trains its own small model")
     options = _group_masks(chosen, values)
     create_if_missing()
     if like:
-        add_dataset.copy_entry(name, path, like, arguments["weights_from"], choices.palette, choices.gpus)
+        add_dataset.copy_entry(name, path, like, arguments["weights_from"], choices.palette, choices.gpus, quick=quick)
+        if not quick:
+            add_dataset.warn_of_cpu(name, like)
     elif path and chosen:
         if choices.for_diffusion:
             options["format_command"] = partial(format_command, path, task, **given)
@@ -80,10 +88,11 @@ def _parse(option: Option, value: Any, path: Path | None) -> Any:
     return parse(value, path) if option.parse_takes_path else parse(value)
 
 
-def _check_values(choices: Choices, path: Path | None, like: str | None) -> None:
+def _check_values(choices: Choices, path: Path | None, like: str | None, *, quick: bool) -> None:
     """Checks the rules that depend on a value, which the table cannot state."""
-    if choices.gpus and like and like not in add_dataset.GPU_ENTRIES:
-        raise InputError(f"--gpus only works with --task, or with --like {', '.join(add_dataset.GPU_ENTRIES)}")
+    if (choices.gpus or quick) and like and like not in GPU_ENTRIES:
+        option = "--quick" if quick else "--gpus"
+        raise InputError(f"{option} only works with --task, or with --like {', '.join(GPU_ENTRIES)}")
     if choices.estimate_depth and "depth" in choices.maps:
         raise InputError("--estimate-depth does not work with --map depth=PATTERN: choose one")
     if choices.frames.isdecimal() and path and not (path / choices.frames).is_dir():

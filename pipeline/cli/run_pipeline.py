@@ -64,6 +64,7 @@ def _add_run(commands: Commands) -> None:
         type=Path,
         help="folder of the raw files; needed once, to add a dataset of the catalog, such as cityscapes",
     )
+    run.add_argument("--quick", action="store_true", help="add an entry of the paper as a small run for a CPU")
     add_device_option(run)
 
 

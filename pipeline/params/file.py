@@ -23,6 +23,8 @@ GROUPS = ("datasets", "catalog")
 """The parts of params.yaml that hold entries of datasets."""
 CATALOG = Path(__file__).with_name("catalog.yaml")
 """Examples to copy. Before there was this file, they were in params.yaml, where they are still read."""
+GPU_ENTRIES = ("cityscapes", "cityscapes-fast", "apolloscape", "faceforensics", "dance")
+"""The paper's entries of the catalog. Each has a quick form in recipes.yaml."""
 
 
 class Params:
@@ -132,6 +134,13 @@ class Params:
         self.entry(name)
         if name not in self.datasets():
             raise InputError(f"{name} is in the catalog, not yet a dataset: add it with `{self.command_to_add(name)}`")
+
+    def is_for_gpus(self, name: str) -> bool:
+        """Returns whether this is one of GPU_ENTRIES, and not in its quick form."""
+        if name not in GPU_ENTRIES:
+            return False
+        entry = self.entry(name)
+        return entry.train.precision != "float32" or not getattr(entry.source, "max_train", None)
 
     def command_to_add(self, name: str) -> str:
         """Returns the command that adds an entry of the catalog as a dataset. Built-in data has no folder."""

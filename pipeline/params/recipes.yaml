@@ -313,6 +313,54 @@ overlays:
     instances: {backend: null}
     optical_flow: {backend: null}
 
+# What --quick makes of the paper's entries. They keep their source. All else comes from the overlays of `quick` and of
+# these tags, and then from these settings. All weights download by themselves, and no library must be built.
+quick_entries:
+  cityscapes: &quick_street
+    tags: [labels]
+    source: {max_train: 20, max_test: 2}
+    clips: {width: 224, height: 112, frames: 30, max_test_frames: 30, spread: true, max_repeated: null}
+    segmentation_model: {architecture: fine, backbone_weights: efficientnet_lite0.ra_in1k, label_every: 1}
+    segmentation: {backend: trained}
+    instances: {backend: components}
+    optical_flow: &quick_flow {backend: opencv_dis}
+    train: &quick_train {generator: {architecture: unet, width: 16}, vgg_weights: null, precision: float32}
+    evaluate: {metrics: []}
+  cityscapes-fast:
+    <<: *quick_street
+    tags: [labels, stills]
+    source: {max_train: 100, max_test: 3}
+    clips: {width: 224, height: 112, frames: 6, max_test_frames: 20, spread: true}
+    instances: {backend: components, prefer_given: true}
+    dataset: {min_frames: 6}
+    train: {<<: *quick_train, sequence_frames: 4, video_discriminator: {strides: [1]}}
+  apolloscape:
+    <<: *quick_street
+    source: {max_train: 10, max_test: 2}
+    segmentation_model: {architecture: fine, backbone_weights: efficientnet_lite0.ra_in1k, label_every: 10}
+  faceforensics: &quick_face
+    tags: [face]
+    source: {max_train: 20, max_test: 2}
+    clips: {width: 160, height: 160, frames: 30, max_test_frames: 30, spread: true}
+    optical_flow: *quick_flow
+    train: *quick_train
+  dance:
+    <<: *quick_face
+    tags: [person]
+    clips: {width: 144, height: 200, crop: [512, 720], frames: 30, max_test_frames: 30, spread: true}
+
+# What `new` says of each setting that differs in a quick entry.
+quick_changes:
+  segmentation_model.architecture: DeepLabV3 -> a small head on EfficientNet-Lite0
+  instances.backend: Mask R-CNN -> connected regions of each class
+  optical_flow.backend: FlowNet2 -> OpenCV's DIS
+  pose.backend: DensePose and OpenPose -> DETR and MediaPipe
+  train.generator.width: the generator -> a U-Net of 16 channels
+  train.refiner: the refiner -> none
+  train.vgg_weights: VGG19 -> MobileNetV2, for the perceptual loss
+  train_image_generator.enabled: pix2pixHD -> the generator itself, for first frames
+  evaluate.video_network: I3D -> none, so there is no video FID
+
 # The comments beside the values that `new` derives from the footage, by a pattern of their names.
 comments:
   source.frames_per_second: the rate that was found or assumed; null = that of each video

@@ -12,7 +12,7 @@ from pipeline import paths
 from pipeline.params.edits import Edit
 from pipeline.params.image_sources import Frames
 from pipeline.params.section import Count, CountOrZero, Many, Pixels, Rate, Section
-from pipeline.params.video_sources import FaceForensics, VideoFiles, Videos
+from pipeline.params.video_sources import FaceForensics, SequenceLimits, VideoFiles, Videos
 
 
 class SampleStreet(Section):
@@ -58,7 +58,7 @@ class Paired(Section):
     new ids."""
 
 
-class Cityscapes(Section):
+class Cityscapes(SequenceLimits):
     """The official folders leftImg8bit_sequence, gtFine and, optionally, leftImg8bit/demoVideo."""
 
     kind: Literal["cityscapes"]
@@ -72,7 +72,7 @@ class Cityscapes(Section):
     images of `val` become the test clips."""
 
 
-class Apolloscape(Section):
+class Apolloscape(SequenceLimits):
     """The official folders roadNN_ins and roadNN_seg of ApolloScape's scene parsing data."""
 
     kind: Literal["apolloscape"]

@@ -5,10 +5,18 @@ from typing import Annotated, Literal
 from pydantic import Field, PositiveFloat
 
 from pipeline.params.own_files import OwnFiles
-from pipeline.params.section import Count, CountOrZero, Fraction, FrameRange, Rate
+from pipeline.params.section import Count, CountOrZero, Fraction, FrameRange, Rate, Section
 
 
-class VideoFiles(OwnFiles):
+class SequenceLimits(Section):
+    """Settings of the sources that the paper's datasets have."""
+
+    max_train: Count | None = None
+    max_test: Count | None = None
+    """The largest number of sequences in each split; null = all. The hashes of their names decide which are used."""
+
+
+class VideoFiles(SequenceLimits, OwnFiles):
     """Settings that Videos and FaceForensics share."""
 
     path: str

@@ -2,6 +2,7 @@
 
 import logging
 from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +17,7 @@ from pipeline.io import video
 from pipeline.io.images import read_size
 from pipeline.params.clips import MOST_ENLARGED
 from pipeline.params.extra_maps import INPUT
-from pipeline.params.file import load
+from pipeline.params.file import GPU_ENTRIES, load
 from pipeline.params.sources import is_sampled
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import find_sequences
@@ -37,11 +38,16 @@ from pipeline.runtime.machine_variables import setting_name
 from pipeline.runtime.progress import notice, notice_all
 from pipeline.tasks import Task
 
-GPU_ENTRIES = ("cityscapes", "cityscapes-fast", "apolloscape", "faceforensics", "dance")
-
 
 def copy_entry(
-    name: str, path: Path | None, like: str, weights_from: str | None, palette: str, wanted_gpus: int | None = None
+    name: str,
+    path: Path | None,
+    like: str,
+    weights_from: str | None,
+    palette: str,
+    wanted_gpus: int | None = None,
+    *,
+    quick: bool = False,
 ) -> None:
     """Adds a dataset with the settings of the entry `like`. GPU_ENTRIES are adapted to the number of GPUs."""
     gpus = machine.training_gpus(replace_single_gpu=True) if like in GPU_ENTRIES else 0
@@ -52,24 +58,22 @@ def copy_entry(
         raise InputError(f"{path}: no such folder or file")
     if not path and like in all_params.datasets():
         _require_footage(like, all_params.entry(like))
-    if like in GPU_ENTRIES and not gpus:
-        warn_of_cpu(name)
     if like not in (*all_params.datasets(), *all_params.catalog()) and Path(like, "generator.json").is_file():
         new_dataset.add_from_model(name, path, Path(like))
     else:
-        new_dataset.run(name, path, like, weights_from, palette, wanted_gpus or gpus)
+        new_dataset.run(name, path, like, weights_from, palette, wanted_gpus or gpus, quick=quick)
     machine.use_gpus(replace_single_gpu=gpus > 1, wanted=wanted_gpus)
     log.say(f"{paths.PARAMS} has {name} now.")
-    if like in GPU_ENTRIES:
+    if like in GPU_ENTRIES and not quick:
         _print_training_length(name)
 
 
-def add_from_catalog(name: str, path: Path | None) -> None:
+def add_from_catalog(name: str, path: Path | None, *, quick: bool = False) -> None:
     """Adds an entry under its own name, for `run --path` and the deployments. Only GPU_ENTRIES change `machine`."""
-    if name in GPU_ENTRIES and path:
+    if name in GPU_ENTRIES and (path or quick):
         # Probing a GPU leaves a CUDA context, which would keep its memory during the run, or lock the workers out.
         with pool.borrowed_worker(None, (), is_reusable=False) as worker:
-            worker.submit(copy_entry, name, path, name, None, "").result()
+            worker.submit(partial(copy_entry, quick=quick), name, path, name, None, "").result()
         run_log.collect()
     else:
         new_dataset.run(name, path, like=name)
@@ -79,12 +83,13 @@ def add_from_catalog(name: str, path: Path | None) -> None:
             _say_what_was_found(load(paths.PARAMS).entry(name), path.expanduser())
 
 
-def warn_of_cpu(name: str) -> None:
-    """Warns if this entry, which is one of GPU_ENTRIES or a copy, would run on the CPU."""
-    if load(paths.PARAMS).machine.device == "cpu":
+def warn_of_cpu(name: str, like: str | None = None) -> None:
+    """Warns if the full form of one of GPU_ENTRIES would run on the CPU, or a copy of `like`."""
+    all_params = load(paths.PARAMS)
+    if all_params.machine.device == "cpu" and all_params.is_for_gpus(like or name):
         notice(
             f"The recipe of {name} is made for GPUs, but {setting_name('device')} is cpu: set it to cuda on a machine "
-            "with a GPU. `vid2vid new FOLDER --quick` writes a recipe for a CPU.",
+            "with a GPU. For a small run on a CPU, add --quick (with Prefect: --param quick=true).",
             logging.WARNING,
         )
 

@@ -1,6 +1,6 @@
 """Chooses the section `machine` of params.yaml from what this process may use."""
 
-from math import ceil, sqrt
+from math import ceil
 from typing import Any
 
 from ruamel.yaml.comments import CommentedMap
@@ -124,9 +124,7 @@ def fit_training(entry: dict[str, Any], example: params.Entry, gpus: int) -> Non
         settings += " and train_image_generator.batch_size"
     log.say(
         f"For {gpus} GPUs, batches have {batch_size} windows, and there are fewer steps. This is not NVIDIA's recipe: "
-        f"for that, set {settings} to {before}, and train.step_share to {step_share:g}.\n"
-        f"Or try train.learning_rate_scale {sqrt(batch_size / before):.2g}. In a small trial, batches of 8 lost "
-        "1.4 dB, and a scale of 2.8 won back 1.3. That is untested at full size: see docs/guide/paper.md."
+        f"for that, set {settings} to {before}, and train.step_share to {step_share:g}."
     )
 
 

@@ -1,5 +1,6 @@
 """Adds a dataset to params.yaml: a copy of another entry with its comments, or new settings."""
 
+import json
 from io import StringIO
 from pathlib import Path
 from typing import Any
@@ -21,7 +22,16 @@ from pipeline.params.sources import raw_path
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import find_sequences
-from pipeline.project import concise_entry, copied_entry, create, edit_params, machine, migration, stage_files
+from pipeline.project import (
+    concise_entry,
+    copied_entry,
+    create,
+    edit_params,
+    machine,
+    migration,
+    quick_entry,
+    stage_files,
+)
 from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice
 from pipeline.weights import hub
@@ -34,7 +44,14 @@ CHECKPOINTS = 4
 
 
 def run(
-    name: str, path: Path | None, like: str, weights_from: str | None = None, palette: str = "", gpus: int = 0
+    name: str,
+    path: Path | None,
+    like: str,
+    weights_from: str | None = None,
+    palette: str = "",
+    gpus: int = 0,
+    *,
+    quick: bool = False,
 ) -> None:
     """Adds the dataset `name` as a copy of the entry `like`, for the footage in `path`.
 
@@ -42,16 +59,28 @@ def run(
     shares the segmentation model of `like`, and new footage gets its own.
     `palette` replaces that of the entry. By default, the label images decide.
     `gpus`: how many the training is to use.
+    `quick`: add the quick form of one of the paper's entries. It may replace the full form of the same name.
     """
     all_params = load(paths.PARAMS)
-    require_new(name, all_params)
+    replaces = quick and name == like and name in all_params.datasets() and all_params.is_for_gpus(name)
+    if replaces:
+        quick_entry.make_room(name, all_params)
+    else:
+        require_new(name, all_params)
     source = _source_to_copy(name, path, like, palette, all_params)
     in_catalog = like not in all_params.datasets()
     file = all_params.file_of_example(like) if in_catalog else paths.PARAMS
     entry = edit_params.copy_entry(yaml_file.text_and_encoding(file)[0], ["datasets", "catalog"], like)
     is_new_footage = in_catalog or (path is not None and paths.as_setting(path) != raw_path(source))
+    copied = all_params.entry(like)
+    if quick and isinstance(source, params.Cityscapes):  # the steps of such an entry are not fitted to the download
+        copied = copied.model_copy(update={"source": source.model_copy(update={"single_images": True})})
     if path:
-        _set_footage(name, entry, source, path, copied=all_params.entry(like), palette=palette, is_new=is_new_footage)
+        _set_footage(name, entry, source, path, copied=copied, palette=palette, is_new=is_new_footage)
+    if quick:
+        settings = quick_entry.settings(name, like, json.loads(json.dumps(entry)), all_params)
+        machine.round_up_batches(settings["train"], gpus or 1)
+        return add(name, settings, replaces=replaces)
     if pretrained := pretrained_weights(weights_from, all_params):
         entry.setdefault("segmentation_model", {})["pretrained_weights"] = pretrained
         weights_from = name
@@ -179,7 +208,7 @@ def pretrained_weights(weights_from: str | None, all_params: Params) -> str | No
     return model.name
 
 
-def add(name: str, settings: dict[str, Any], *, is_copy: bool = False) -> None:
+def add(name: str, settings: dict[str, Any], *, is_copy: bool = False, replaces: bool = False) -> None:
     """Adds an entry with these sections. All others keep their defaults."""
     yaml, text = YAML(typ="safe", pure=True), StringIO()
     yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]  # ruamel's types are too narrow
@@ -187,7 +216,7 @@ def add(name: str, settings: dict[str, Any], *, is_copy: bool = False) -> None:
     entry = YAML().load(text.getvalue())
     if settings["source"]["kind"] == "faceforensics":
         entry["source"].yaml_add_eol_comment("any videos, cropped to the face", "kind")
-    _insert(name, entry, is_copy=is_copy, copied=settings if is_copy else {})
+    _insert(name, entry, is_copy=is_copy, copied=settings if is_copy else {}, replaces=replaces)
 
 
 def add_from_model(name: str, path: Path | None, model: Path) -> None:
@@ -259,7 +288,7 @@ def require_new(name: str, all_params: Params) -> None:
         foreign_files.require_none(dataset)
 
 
-def _insert(name: str, entry: CommentedMap, *, is_copy: bool, copied: dict[str, Any]) -> None:
+def _insert(name: str, entry: CommentedMap, *, is_copy: bool, copied: dict[str, Any], replaces: bool = False) -> None:
     """Adds an entry to `datasets`, unless it is wrong.
 
     `is_copy`: the entry copies another dataset. It keeps the training settings, so that both share their results.
@@ -271,7 +300,8 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool, copied: dict[str, 
         entry.move_to_end(section)
 
     with edit_params.editing(then=stage_files.declare_datasets) as content:
-        require_new(name, edit_params.parsed(content))
+        if not replaces:
+            require_new(name, edit_params.parsed(content))
         edit_params.put(content, ["datasets", name], entry, first=True)
         added = edit_params.parsed(content).entry(name)
         if not is_copy and has_ability(added.model_type, "saved_steps"):

@@ -75,6 +75,8 @@ class Budget:
 _DECLARED = yaml_file.read(CATALOG.with_name("recipes.yaml"))
 BUDGETS: dict[BudgetName, Budget] = {name: Budget(name=name, **limits) for name, limits in _DECLARED["budgets"].items()}
 OVERLAYS: dict[str, Sections] = _DECLARED["overlays"]
+QUICK_ENTRIES: dict[str, dict[str, Any]] = _DECLARED["quick_entries"]
+QUICK_CHANGES: dict[str, str] = _DECLARED["quick_changes"]
 COMMENTS: dict[str, str] = _DECLARED["comments"]
 
 

@@ -30,6 +30,7 @@ from pipeline.runtime.progress import notice
 
 GPU_PIXELS = 1_000_000
 """Larger frames take far too long to train on a CPU."""
+FETCH = "vid2vid weights fetch --for"
 
 
 def check(stage: Stage, dataset: str, all_params: Params, targets: Collection[str] | None = STAGES) -> None:
@@ -71,7 +72,7 @@ def check_stages(
             if lines := list_missing(later, dataset, all_params, tries_generator="train" not in stages):
                 notice("\n  ".join([f"later stages of {dataset} will need:", *lines]))
     if "clips" in stages:
-        _say_what_is_slow(dataset, all_params, trains="train" in stages or not knows_targets)
+        _say_what_is_slow(dataset, all_params, trains="train" in stages or not knows_targets, is_planned=is_planned)
     if stages & {"instances", "train"} and not is_planned:
         detector_classes.warn_of_dropped_masks(dataset, all_params)
     _suggest_detector(stages, dataset, all_params.entry(dataset))
@@ -81,15 +82,19 @@ def require(stages: Collection[str], dataset: str, all_params: Params) -> None:
     """Raises InputError if these stages lack files, weights, libraries or a segmentation model."""
     if {"segmentation_model", "segmentation"}.intersection(stages):
         _check_segmentation_model(dataset, all_params, f"{paths.PARAMS}: datasets.{dataset}")
-    if lines := list_missing(set(stages), dataset, all_params):
+    later = STAGES.keys() - reachable(stages, lambda name: STAGES[name].reads())
+    if lines := list_missing(set(stages), dataset, all_params, later=later):
+        if all_params.is_for_gpus(dataset) and FETCH in lines[-1]:
+            lines.append("or, for a small run without these weights, add --quick (with Prefect: --param quick=true)")
         raise InputError("\n  ".join([f"{dataset} still needs:", *lines]))
 
 
-def _say_what_is_slow(dataset: str, all_params: Params, *, trains: bool) -> None:
+def _say_what_is_slow(dataset: str, all_params: Params, *, trains: bool, is_planned: bool = False) -> None:
     entry, machine = all_params.entry(dataset), all_params.machine
     is_large = entry.clips.width * entry.clips.height > GPU_PIXELS
     suits_cpu = entry.train.refiner and entry.train.precision == "float32"  # recipes for GPUs train with 16 bits
-    if entry.optical_flow.backend and is_large and not suits_cpu and machine.device == "cpu":
+    has_warned = is_planned and all_params.is_for_gpus(dataset)
+    if entry.optical_flow.backend and is_large and not (suits_cpu or has_warned) and machine.device == "cpu":
         notice(f"the frames of {dataset} need a GPU, but {setting_name('device')} is cpu: set it to cuda")
     if (copies := Store(paths.store()).num_copies()) > 1:
         notice(
@@ -108,8 +113,13 @@ def _suggest_detector(stages: set[str], dataset: str, entry: params.Entry) -> No
         )
 
 
-def list_missing(stages: set[str], dataset: str, all_params: Params, *, tries_generator: bool = True) -> list[str]:
-    """Returns what these stages lack. `tries_generator`: rehearse a custom generator, which takes seconds."""
+def list_missing(
+    stages: set[str], dataset: str, all_params: Params, *, tries_generator: bool = True, later: Collection[str] = ()
+) -> list[str]:
+    """Returns what these stages lack. If they lack anything, the missing weights of the `later` ones are named, too.
+
+    `tries_generator`: rehearse a custom generator, which takes seconds.
+    """
     entry, machine = all_params.entry(dataset), all_params.machine
     lines = [line for name in section_names(stages, entry) for line in missing_for_section(dataset, entry, name)]
     if "train" in stages and entry.train.initial_weights:
@@ -139,6 +149,10 @@ def list_missing(stages: set[str], dataset: str, all_params: Params, *, tries_ge
             lines.append(f"datasets.{dataset}.{problem}")
     if machine.task_runner == "dask" and not find_spec("distributed"):
         lines.append("Dask, because machine.task_runner is dask: pip install 'vid2vid-pipeline[dask]'")
+    needed = weights.to_fetch(names_of_weights(dataset, all_params, stages))
+    if (lines or needed) and (names := weights.to_fetch(names_of_weights(dataset, all_params, {*stages, *later}))):
+        listed = [*needed, *(f"{name} (for a later stage)" for name in names if name not in needed)]
+        lines.append(f"the weights {', '.join(listed)}: {FETCH} {dataset}")
     return list(dict.fromkeys(lines))
 
 
@@ -171,7 +185,7 @@ def _check_segmentation_model(dataset: str, all_params: Params, where: str) -> N
 
 
 def missing_for_section(dataset: str, entry: params.Entry, name: str) -> Iterator[str]:
-    """Yields the files, libraries and weights that are missing for one section."""
+    """Yields the files, libraries and the user's own weights that are missing for one section."""
     section = entry.section(name)
     if isinstance(section, params.Clips):
         yield from _missing_footage(entry.source)
@@ -188,10 +202,7 @@ def missing_for_section(dataset: str, entry: params.Entry, name: str) -> Iterato
         from pipeline.training import own_losses  # it imports torch
 
         own_losses.check_options(section)
-    if isinstance(section, params.Evaluate):
-        for lacking in weights.to_fetch([metric.weights for metric in section.asked_metrics()]):
-            yield f"{lacking}: vid2vid weights fetch --for {dataset}"
-    yield from _missing_weights(dataset, name, section)
+    yield from _missing_weights(name, section)
 
 
 def _missing_footage(source: params.Source) -> Iterator[str]:
@@ -208,11 +219,9 @@ def _missing_footage(source: params.Source) -> Iterator[str]:
         yield cityscapes.missing_archives(source, files)
 
 
-def _missing_weights(dataset: str, name: str, section: params.Section) -> Iterator[str]:
+def _missing_weights(name: str, section: params.Section) -> Iterator[str]:
     for key, name_or_path in weight_settings(name, section.model_dump()):
         if name_or_path in weights.table():
-            if weights.to_fetch([name_or_path]):
-                yield f"{name_or_path}: vid2vid weights fetch --for {dataset}"
             continue
         try:
             weights.path_of(name_or_path)

@@ -12,6 +12,7 @@ from pipeline import applications, params, paths
 from pipeline.context import InParts
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders
+from pipeline.params.video_sources import SequenceLimits
 from pipeline.preprocessing.clips.sources.sequence_names import short_name
 from pipeline.preprocessing.clips.sources.source_footage import Footage
 from pipeline.preprocessing.clips.sources.source_sequence import SourceSequence
@@ -25,8 +26,20 @@ def find_sequences(source: params.Source, files: list[str]) -> list[SourceSequen
     sequences: list[SourceSequence] = _source_module(source.kind).find_sequences(source, files)
     if isinstance(source, params.VideoFiles | params.Frames):  # other sources have folders with a fixed meaning
         sequences = _make_names_unique(_drop_linked_copies(sequences, folders.root(paths.raw(source.path))))
-        return [_with_frame_range(sequence, source) for sequence in sequences]
-    return sequences
+        sequences = [_with_frame_range(sequence, source) for sequence in sequences]
+    return _within_limits(sequences, source) if isinstance(source, SequenceLimits) else sequences
+
+
+def _within_limits(sequences: list[SourceSequence], limits: SequenceLimits) -> list[SourceSequence]:
+    """Applies `source.max_train` and `source.max_test`. Single labelled images are counted apart from videos."""
+    splits: dict[tuple[bool, bool], list[str]] = {}
+    for sequence in sorted(sequences, key=lambda sequence: hashlib.sha256(os.fsencode(sequence.name)).digest()):
+        is_test = sequence.parameters.get("test_frames") == "all"
+        splits.setdefault((is_test, sequence.is_video), []).append(sequence.name)
+    used = set[str]()
+    for (is_test, _), names in splits.items():
+        used.update(names[: limits.max_test if is_test else limits.max_train])
+    return [sequence for sequence in sequences if sequence.name in used]
 
 
 def _with_frame_range(sequence: SourceSequence, source: params.VideoFiles | params.Frames) -> SourceSequence:
