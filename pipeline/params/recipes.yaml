@@ -324,7 +324,12 @@ quick_entries:
     segmentation: {backend: trained}
     instances: {backend: components}
     optical_flow: &quick_flow {backend: opencv_dis}
-    train: &quick_train {generator: {architecture: unet, width: 16}, vgg_weights: null, precision: float32}
+    train: &quick_train
+      generator: {architecture: unet, width: 16}
+      augmentation: {add_things: 0}
+      vgg_weights: null
+      precision: float32
+      step_share: 0.4
     evaluate: {metrics: []}
   cityscapes-fast:
     <<: *quick_street

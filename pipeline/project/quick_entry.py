@@ -33,12 +33,12 @@ def settings(name: str, like: str, full: dict[str, Any], all_params: Params) -> 
 def _training_frames(source: params.Source) -> int:
     path, total = params.raw_path(source), 0
     assert path
-    for sequence in find_sequences(source, raw_files.names(path)):
-        if sequence.is_video and sequence.parameters["test_frames"] != "all":
-            with suppress(InputError):  # the run reports a damaged video
-                first = raw_files.root(path) / sequence.files[0]
-                is_file = isinstance(source, params.VideoFiles)
-                total += video.estimate_properties(first).num_frames if is_file else len(sequence.files)
+    with suppress(InputError):  # the run reports wrong footage
+        for sequence in find_sequences(source, raw_files.names(path)):
+            if sequence.is_video and sequence.parameters["test_frames"] != "all":
+                first, is_file = raw_files.root(path) / sequence.files[0], isinstance(source, params.VideoFiles)
+                with suppress(InputError):  # a damaged video has no frames
+                    total += video.estimate_properties(first).num_frames if is_file else len(sequence.files)
     return total
 
 

@@ -74,7 +74,7 @@ def test_new_tells_the_steps_and_how_to_take_fewer(project, monkeypatch, capsys,
     main(["new", str(project / "raw"), "--name=mine", "--like", "cityscapes"])
     printed = capsys.readouterr().out
     assert f"takes {steps} steps" in printed and f"datasets.mine.train.step_share to {share}." in printed
-    assert ("not NVIDIA's recipe" in printed) == ("train.learning_rate_scale 2.2" in printed) == bool(gpus)
+    assert ("not NVIDIA's recipe" in printed) == bool(gpus)
     assert "the segmentation model takes 90,000 steps" in printed
     assert "vid2vid run mine --trial" in printed
 

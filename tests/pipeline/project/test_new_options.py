@@ -25,7 +25,7 @@ def test_the_table_names_only_known_groups_options_and_parsers():
     [
         ("--task face --cut-out a.png", "--cut-out only works with --task edit or person$"),
         ("--task edit --gpus 0", "--gpus only works with --task street, .* depth or pairs, or with --like$"),
-        ("--like smoke --quick", "--quick only works with --task .*; with --like, train.step_share"),
+        ("--like smoke --quick", "--quick only works with --task, or with --like cityscapes"),
         ("--task edges --footage *.mp4", "--footage needs a folder as PATH"),
         ("--task street --stills --fps 5", "--stills does not work with --frames-per-second: add --resolution"),
         ("--task street --stills --fps 5 --resolution low", "a.mp4: no such folder or file"),  # the options pass

@@ -76,7 +76,9 @@ def test_a_stored_entry_keeps_its_back_end_and_its_error_has_the_lines_to_use(mo
     assert paths.PARAMS.read_text() == before
     with pytest.raises(InputError) as error:
         preflight.require(["instances"], "cityscapes", load(paths.PARAMS))
-    lines = YAML().load(str(error.value).partition("in datasets.cityscapes.instances:\n")[2])
+    lines = YAML().load(
+        str(error.value).partition("in datasets.cityscapes.instances:\n")[2].partition("  the weights")[0]
+    )
     section = load(paths.PARAMS).entry("cityscapes").instances.model_copy(update=dict(lines))
     assert (section.backend, backends.check_options(section)["shortest_side"]) == ("torchvision_maskrcnn", 1024)
 
@@ -107,7 +109,7 @@ def test_the_first_run_says_that_it_lacks_a_gpu_and_logs_what_it_has_found(capfd
     write_usual_download(RAW)
     with pytest.raises(SystemExit, match="still needs"):
         main(["run", "cityscapes", "--path", str(RAW), "--stage", "dataset"])
-    assert capfd.readouterr().err.startswith("The recipe of cityscapes is made for GPUs")
+    assert capfd.readouterr().err.count("is made for GPUs") == 1
     (text,) = (file.read_text() for file in paths.RUNS.glob("*.log"))
     for line in ("made for GPUs", "has cityscapes now", "90,000 steps", "raw has 3 videos", "recipe is for 2048x1024"):
         assert text.count(line) == 1, line

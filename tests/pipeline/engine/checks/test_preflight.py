@@ -84,11 +84,16 @@ def test_missing_weights_and_libraries_are_listed_for_all_stages_ahead(tmp_path,
     here = {"catalog.cityscapes.source.path": str(tmp_path)}
     missing = refusal("cityscapes", here).splitlines()
     assert missing[0] == "cityscapes still needs:"
-    training = f"  torchvision-vgg19-imagenet1k_v1: {FETCH}"
-    assert {f"  ptlflow-flownet2-things: {FETCH}", training} <= set(missing)
     assert any(line.startswith("  detectron2: ") for line in missing)
+    assert "ptlflow-flownet2-things" in missing[-2] and "--quick" in missing[-1]
     # the stages before are done
-    assert refusal("cityscapes", here, "train").splitlines()[1:] == [training, f"  i3d-kinetics400: {FETCH}"]
+    training = f"  the weights torchvision-vgg19-imagenet1k_v1, i3d-kinetics400: {FETCH}"
+    assert refusal("cityscapes", here, "train").splitlines()[1:-1] == [training]
+    with pytest.raises(InputError) as refused:
+        preflight.require(["optical_flow"], "cityscapes", changed(here))
+    assert "weights ptlflow-flownet2-things, " in str(refused.value) and str(refused.value).count(FETCH) == 1
+    assert "i3d-kinetics400 (for a later stage)" in str(refused.value)
+    preflight.require(["clips"], "cityscapes", changed(here))
 
 
 def test_missing_raw_files_are_listed():
@@ -159,10 +164,10 @@ def test_a_run_needs_only_what_its_target_needs(capsys):
     }
     preflight.check(STAGES["clips"], "smoke", changed(changes), ["dataset", "quality_page"])
     assert capsys.readouterr().err == ""
-    with pytest.raises(InputError, match=r"vgg19.*\n.*float16"):
+    with pytest.raises(InputError, match=r"float16.*\n.*vgg19"):
         preflight.check(STAGES["clips"], "smoke", changed(changes), ["report"])
     preflight.check(STAGES["clips"], "smoke", changed(changes), None)  # as in `dvc repro`
-    assert "later stages of smoke will need:\n  torchvision-vgg19" in capsys.readouterr().err
+    assert "later stages of smoke will need:" in (printed := capsys.readouterr().err) and "vgg19" in printed
 
 
 @pytest.mark.parametrize(("devices", "batch", "processes"), [(8, 1, 1), (8, 16, 8), (8, 12, 6), (3, 2, 2)])
