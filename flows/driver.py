@@ -4,7 +4,7 @@ A dry run finds the stages that are out of date. Workers compute their jobs, and
 """
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from pathlib import Path
@@ -74,8 +74,12 @@ def check_options(
             progress.notice("--dry and --trial pull nothing, so they show the state of this clone")
     elif sync and (recompute or path):
         raise InputError("--sync needs committed settings, but --recompute and --path change them: omit --sync")
-    elif sync and paths.PARAMS.is_file() and (typed := [*load(paths.PARAMS).incomplete()]):
-        raise InputError(f"--sync needs complete entries: run `vid2vid check {typed[0]}`, and commit what it adds")
+    elif sync:
+        typed = []
+        with suppress(InputError):  # the pull may correct wrong settings
+            typed = [*load(paths.PARAMS).incomplete()]
+        if typed:
+            raise InputError(f"--sync needs complete entries: run `vid2vid check {typed[0]}`, and commit what it adds")
 
 
 @dataclass(frozen=True)
