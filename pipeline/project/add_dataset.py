@@ -97,11 +97,11 @@ def warn_of_cpu(name: str, like: str | None = None) -> None:
 
 def _say_what_was_found(entry: params.Entry, path: Path) -> None:
     """Counts the sequences, and compares the size of the first one with that of the clips."""
-    sequences = find_sequences(entry.source, raw_files.names(path))
+    sequences = find_sequences(entry.source, files := raw_files.names(path))
     videos = [sequence for sequence in sequences if sequence.is_video and sequence.files]
     images = f" and {with_unit(len(sequences) - len(videos), 'labelled image')}" if videos != sequences else ""
     log.say(f"{path} has {with_unit(len(videos), 'video')}{images}.")
-    say_published_count(entry.source, sequences)
+    say_published_count(entry.source, files)
     if videos:
         first, clips = raw_files.root(path) / videos[0].files[0], entry.clips
         header = video.estimate_properties(first) if isinstance(entry.source, params.VideoFiles) else None
@@ -192,7 +192,7 @@ def print_next_steps(name: str, choices: Choices, *, is_copy: bool = False) -> N
             if not (choices.storage or hashes_later):
                 notice_all(storage.notices(name, entry, sequences))
             sequences = copies.used
-            say_published_count(entry.source, sequences)
+            say_published_count(entry.source, sorted(hashes))
             if is_copy:
                 notice_all(check_data.file_warnings(entry, sequences, sizes))
             notice_all(check_data.split_warnings(name, entry, sequences, list(sizes), needs_tests=not only_dataset))

@@ -92,7 +92,7 @@ def _check_files(dataset: str, all_params: Params, *, backends: bool) -> int:
     file_roles.show(entry, sequences, sorted(sizes))
     count = with_unit(len(sequences), "sequence")
     print(f"{count}, from {len(used)} of {len(sizes)} files" if sizes else count)
-    say_published_count(entry.source, sequences)
+    say_published_count(entry.source, sorted(sizes))
     if found.problems and found.can_be_left_out:
         print("A run continues without the sequences with these problems: see clips.max_left_out")
     sequence_checks.check_sequences(sequences, dataset, all_params)

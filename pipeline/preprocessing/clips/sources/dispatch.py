@@ -50,10 +50,11 @@ def incomplete(source: params.Source, files: list[str], needed: Collection[str])
     return [*compare(source, files, needed)] if compare else []
 
 
-def say_published_count(source: params.Source, sequences: list[SourceSequence]) -> None:
-    """Prints how much of a published dataset is in use."""
-    count = getattr(_source_module(source.kind), "count_published", None)
-    if found := count and sequences and count(sequences):
+def say_published_count(source: params.Source, files: list[str]) -> None:
+    """Prints how much of a published dataset these files are, whatever limits the source has."""
+    module = _source_module(source.kind)
+    sequences = module.find_sequences(source, files) if hasattr(module, "count_published") else []
+    if sequences and (found := module.count_published(sequences)):
         log.say(f"Found {found}.")
 
 
