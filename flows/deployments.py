@@ -15,7 +15,6 @@ from typing import Any, ParamSpec
 
 from prefect import Flow, State, flow
 from prefect.artifacts import create_table_artifact
-from prefect.exceptions import CancelledRun, FailedRun
 from prefect.runtime import flow_run
 from prefect.states import Completed, Failed
 
@@ -42,17 +41,8 @@ PARAMETERS = """
         sync: Pull with git and DVC before the run. Commit and push its results afterwards.
         dry: Only list the stages that would run, and why.
         recompute: A stage to recompute, with all later ones. It changes params.yaml.
+        quick: Add an entry of the paper as a small run for a CPU. Needed once, like `path`.
 """
-
-
-def _repeats_the_log(record: logging.LogRecord) -> bool:
-    """Returns whether the record is Prefect's copy of the final state, which the run has logged already."""
-    is_own = getattr(record, "flow_name", "") in ("preprocess", "train", "evaluate")
-    is_traceback = record.exc_info and isinstance(record.exc_info[1], FailedRun | CancelledRun)
-    return bool(is_traceback) or (is_own and record.getMessage().startswith("Finished in state"))
-
-
-logging.getLogger("prefect.flow_runs").addFilter(lambda record: not _repeats_the_log(record))
 
 
 def _as_flow(function: Callable[P, State[Any]]) -> Flow[P, State[Any]]:
@@ -70,9 +60,10 @@ def preprocess(
     sync: bool = False,
     dry: bool = False,
     recompute: str | None = None,
+    quick: bool = False,
 ) -> State[Any]:
     """Turns raw video into the dataset that a model is trained on."""
-    return run_up_to(all_up_to("dataset"), dataset, path, trial, sync=sync, dry=dry, recompute=recompute)
+    return run_up_to(all_up_to("dataset"), **locals())
 
 
 @_as_flow
@@ -83,9 +74,10 @@ def train(
     sync: bool = False,
     dry: bool = False,
     recompute: str | None = None,
+    quick: bool = False,
 ) -> State[Any]:
     """Runs all stages up to the trained networks."""
-    return run_up_to(["train", "train_image_generator"], dataset, path, trial, sync=sync, dry=dry, recompute=recompute)
+    return run_up_to(["train", "train_image_generator"], **locals())
 
 
 @_as_flow
@@ -97,20 +89,17 @@ def evaluate(
     allow_training: bool = True,
     dry: bool = False,
     recompute: str | None = None,
+    quick: bool = False,
 ) -> State[Any]:
     """Runs the stages that the report needs. The quality page is not among them.
 
     Args:
         allow_training: With false, a model that is out of date is an error.
     """
-    return run_up_to(
-        ["report"], dataset, path, trial, sync=sync, dry=dry, recompute=recompute, allow_training=allow_training
-    )
+    return run_up_to(["report"], **locals())
 
 
-def run_up_to(
-    stages: list[str], dataset: str, path: str | None = None, trial: bool = False, **options: Any
-) -> State[Any]:
+def run_up_to(stages: list[str], dataset: str, path: str | None, **options: Any) -> State[Any]:
     """Runs these stages and all that they depend on. `options` are the other parameters of a flow."""
     reporter, targets = Reporter(), [Target(stage, dataset) for stage in stages]
 
@@ -126,7 +115,7 @@ def run_up_to(
     command = f"the flow run {flow_run.name} of Prefect, {flow_run.id}"
     with reporter.reporting(OUTAGE_SECONDS), logged(dataset, command) as ending:
         try:
-            state = _run(targets, Path(path) if path else None, reporter, trial=trial, **options)
+            state = _run(targets, Path(path) if path else None, reporter, **options)
         except (InputError, KeyboardInterrupt, SystemExit) as error:
             state = tasks.state_of_error(error)
             log.write(logging.ERROR if state.is_failed() else logging.INFO, state.message, "stderr")
@@ -149,22 +138,23 @@ def _run(
     reporter: Reporter,
     *,
     trial: bool,
-    sync: bool = False,
-    dry: bool = False,
-    recompute: str | None = None,
+    sync: bool,
+    dry: bool,
+    recompute: str | None,
+    quick: bool,
     allow_training: bool = True,
 ) -> State[Any]:
     dataset = targets[0].dataset
     if dry:  # it changes nothing, so it does not wait
-        driver.check_options(dataset, path, recompute, dry=True, trial=trial, sync=sync)
+        driver.check_options(dataset, path, recompute, dry=True, trial=trial, sync=sync, quick=quick)
         count = driver.show_dry_run(
             targets, recomputing.with_request(recompute, targets), allow_training=allow_training
         )
         return Completed(name=DRY_RUN, message=f"{with_unit(count, 'stage')} would run")
     with run_queue.taking_turn(dataset, f"{flow_run.flow_name}/{dataset}", str(flow_run.id), reporter.show_waiting):
-        driver.check_options(dataset, path, recompute, dry=False, trial=trial, sync=sync)
+        driver.check_options(dataset, path, recompute, dry=False, trial=trial, sync=sync, quick=quick)
         if not sync:  # the pull may bring the dataset
-            driver.add_missing(dataset, path)
+            driver.add_missing(dataset, path, quick=quick)
         if trial:
             return _rehearse([target.stage for target in targets], dataset, reporter)
         if recompute:

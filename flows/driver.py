@@ -4,7 +4,7 @@ A dry run finds the stages that are out of date. Workers compute their jobs, and
 """
 
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from pathlib import Path
@@ -26,7 +26,7 @@ from pipeline.engine.workers import pool
 from pipeline.engine.workers.dispatch import Observer
 from pipeline.errors import InputError, with_unit
 from pipeline.io.store import Store
-from pipeline.params.file import Params, load
+from pipeline.params.file import GPU_ENTRIES, Params, load
 from pipeline.preprocessing import backends
 from pipeline.project import add_dataset, demos, new_dataset, stage_files, typed_entries
 from pipeline.project.create import create_if_missing
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from flows.dvc_records import Recorder
 
 
-def add_missing(dataset: str, path: Path | None) -> None:
+def add_missing(dataset: str, path: Path | None, *, quick: bool = False) -> None:
     """Adds a demo or an entry of the catalog to params.yaml, and creates the project for it if there is none."""
     if not paths.PARAMS.exists():
         examples = load(paths.release("params.yaml"))
@@ -46,17 +46,22 @@ def add_missing(dataset: str, path: Path | None) -> None:
     if dataset in demos.DEMOS:
         return demos.add_missing(dataset)
     all_params = load(paths.PARAMS)
-    if dataset in all_params.datasets() or dataset not in all_params.catalog():
+    is_new = dataset in all_params.catalog() and dataset not in all_params.datasets()
+    if not (is_new or (quick and all_params.is_for_gpus(dataset))):
         return new_dataset.require_path(dataset, path)
-    add_dataset.add_from_catalog(dataset, path)
+    add_dataset.add_from_catalog(dataset, path, quick=quick)
 
 
 def check_options(
-    dataset: str, path: Path | None, recompute: str | None, *, dry: bool, trial: bool, sync: bool
+    dataset: str, path: Path | None, recompute: str | None, *, dry: bool, trial: bool, sync: bool, quick: bool = False
 ) -> None:
     """Raises InputError if the options of a run, or the parameters of a deployment, do not go together."""
     if recompute:
         require_stage(recompute)
+    if quick and dataset not in GPU_ENTRIES:
+        raise InputError(f"--quick only works with {', '.join(GPU_ENTRIES)}: for others, give it to `vid2vid new`")
+    if quick and (dry or trial or sync) and load(paths.PARAMS).is_for_gpus(dataset):
+        raise InputError("--dry, --trial and --sync change no setting: first add the entry with `vid2vid new --quick`")
     if dry or trial:
         load(paths.PARAMS).require(dataset)
         if path:
@@ -68,8 +73,12 @@ def check_options(
             progress.notice("--dry and --trial pull nothing, so they show the state of this clone")
     elif sync and (recompute or path):
         raise InputError("--sync needs committed settings, but --recompute and --path change them: omit --sync")
-    elif sync and paths.PARAMS.is_file() and (typed := [*load(paths.PARAMS).incomplete()]):
-        raise InputError(f"--sync needs complete entries: run `vid2vid check {typed[0]}`, and commit what it adds")
+    elif sync:
+        typed = []
+        with suppress(InputError):  # the pull may correct wrong settings
+            typed = [*load(paths.PARAMS).incomplete()]
+        if typed:
+            raise InputError(f"--sync needs complete entries: run `vid2vid check {typed[0]}`, and commit what it adds")
 
 
 @dataclass(frozen=True)
@@ -138,7 +147,7 @@ class _StageFailed(Exception):
 def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRun:
     """Scans the raw files, and finds what is out of date."""
     all_params = load(paths.PARAMS)
-    if targets[0].dataset in add_dataset.GPU_ENTRIES:
+    if targets[0].dataset in GPU_ENTRIES:
         add_dataset.warn_of_cpu(targets[0].dataset)
     stages = with_upstream(targets, all_params)
     datasets = sorted({stage.dataset for stage in stages})

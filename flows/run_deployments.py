@@ -44,7 +44,7 @@ from flows.stage_locks import DVC_TMP
 from pipeline import paths
 from pipeline.errors import InputError, one_line
 from pipeline.io import outputs
-from pipeline.params.file import Params, load
+from pipeline.params.file import GPU_ENTRIES, Params, load
 from pipeline.runtime import log
 
 FLOWS: tuple[Flow[..., Any], ...] = (preprocess, train, evaluate)
@@ -106,11 +106,10 @@ async def serve(names: DeploymentNaming, command: str) -> None:
     while not (runner.started or running.done()):
         await asyncio.sleep(0.1)
     watching = asyncio.create_task(watch_params(runner, deployed, names))
+    needs_path = deployed[0] in GPU_ENTRIES and deployed[0] not in load(paths.PARAMS).datasets()
+    example = f"preprocess/{names.prefix}{deployed[0]}{' --param path=FOLDER' * needs_path}"
+    print(f"Ready. In another terminal: {command} deployment run {example} --watch", flush=True)
     try:
-        print(
-            f"Ready. In another terminal: {command} deployment run preprocess/{names.prefix}{deployed[0]} --watch",
-            flush=True,
-        )
         await asyncio.shield(running)
     except asyncio.CancelledError:  # Ctrl-C
         watching.cancel()

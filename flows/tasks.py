@@ -11,6 +11,7 @@ from typing import Any
 
 from prefect import State, get_run_logger, task
 from prefect.cache_policies import NO_CACHE
+from prefect.exceptions import CancelledRun, FailedRun
 from prefect.futures import PrefectFuture, wait
 from prefect.states import Cancelled, Completed, Crashed, Failed
 
@@ -29,11 +30,14 @@ REPEATS = ("Task run failed with state", "Finished in state Failed", "Finished i
 
 
 def _is_new(record: logging.LogRecord) -> bool:
-    """Returns False for Prefect's copies of an error that a stage has logged already."""
-    return not ("@" in getattr(record, "task_name", "") and record.getMessage().startswith(REPEATS))
+    """Returns False for Prefect's copies of an error that the run has logged already."""
+    is_traceback = record.exc_info and isinstance(record.exc_info[1], FailedRun | CancelledRun)
+    is_own = getattr(record, "flow_name", "") in ("preprocess", "train", "evaluate", "run", "stage")
+    return not (is_traceback or (is_own and record.getMessage().startswith(REPEATS)))
 
 
-logging.getLogger("prefect.task_runs").addFilter(_is_new)
+for name in ("prefect.flow_runs", "prefect.task_runs"):
+    logging.getLogger(name).addFilter(_is_new)
 
 
 @task(task_run_name="{target}", cache_policy=NO_CACHE, persist_result=False)

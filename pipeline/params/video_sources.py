@@ -5,10 +5,18 @@ from typing import Annotated, Literal
 from pydantic import Field, PositiveFloat
 
 from pipeline.params.own_files import OwnFiles
-from pipeline.params.section import Count, CountOrZero, Fraction, FrameRange, Rate
+from pipeline.params.section import Count, CountOrZero, Fraction, FrameRange, Rate, Section
 
 
-class VideoFiles(OwnFiles):
+class SequenceLimits(Section):
+    """Settings of the sources that the paper's datasets have."""
+
+    max_train: Count | None = None
+    max_test: Count | None = None
+    """The largest number of sequences in each split; null = all. The hashes of their names decide which are used."""
+
+
+class VideoFiles(SequenceLimits, OwnFiles):
     """Settings that Videos and FaceForensics share."""
 
     path: str
@@ -67,7 +75,7 @@ class FaceForensics(VideoFiles):
     kind: Literal["faceforensics"]
     folders: Annotated[list[str], Field(min_length=1)] = ["."]  # noqa: RUF012  # pydantic copies it
     """Folders of original videos in `path`, with their subfolders.
-    Use only one of raw, c23 and c40: they have the same videos."""
+    Of a video that is in several of raw, c23 and c40, the least compressed one is used."""
     test_share: Fraction = 0.0
     """Fraction of the people for testing.
     A person is a group of `group_by`, or else the id in the file's name.

@@ -78,7 +78,7 @@ def test_a_training_shows_its_progress_preview_and_curves_up_to_its_end(
 def test_only_a_long_stage_counts_its_clips(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(training_status, "SECONDS", 0.0)
     observer = Observer()
-    observer.planned(4 * [Mock()])
+    observer.planned(4 * [Mock(Job, context=None)])
     observer.finished.append("one")
     assert not in_flow(lambda: ProgressView(Target("edges", "a"), observer).refresh(is_last=True))
     (progress,) = in_flow(ProgressView(Target("edges", "a"), observer).refresh)

@@ -129,7 +129,8 @@ def test_a_dry_run_changes_nothing_and_a_recomputation_counts_unusable_videos(se
         served.raw(one="1", broken="unusable")
         settings, dry = params.read_text(), start(dry=True, recompute="optical_flow")
         assert (dry.final_state().name, dry.state().message) == ("DryRun", "5 stages would run")
-        assert "broken.txt is new" in str(dry.logs()) and params.read_text() == settings and not dry.tasks()
+        wait_for(lambda: "broken.txt is new" in str(dry.logs()), 60, dry.logs)
+        assert params.read_text() == settings and not dry.tasks()
 
         run = start(recompute="optical_flow")
         summary = f"5 stages ran, 0 were up to date; 1 video left out, see data/{DATASET}/clips/left_out.csv"
@@ -177,7 +178,7 @@ def test_the_ui_shows_how_a_run_and_its_stage_have_ended(ended: dict[str, Run], 
     run, state = ended[name], ENDINGS[name][1]
     run.wait_for_states({CLIPS: state})
     assert run.final_state().name == state and not any("Traceback" in message for _, message in run.logs())
-    assert [name for name, task in run.tasks().items() if task.start_time] == [CLIPS], "no waiting stage has started"
+    assert [name for name, task in run.tasks().items() if task.run_count] == [CLIPS], "no waiting stage has started"
 
 
 @pytest.mark.server

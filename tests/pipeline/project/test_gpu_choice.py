@@ -3,12 +3,14 @@
 import os
 import subprocess
 import sys
+from contextlib import nullcontext
 from pathlib import Path
 from unittest.mock import MagicMock
 
 import pytest
 
 from flows import deployments, driver
+from flows.reporter import Reporter
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine.checks import preflight
@@ -51,12 +53,12 @@ def four_gpus(monkeypatch):
     monkeypatch.setenv("LISTED_T4S", "4")
     monkeypatch.setattr("flows.run._run_up_to", lambda *_, **__: 0)
     monkeypatch.setattr(deployments, "_run_stages", lambda *_, **__: deployments.Completed())
-    monkeypatch.setattr(deployments.subprocesses, "terminate_when", lambda _: None)
+    monkeypatch.setattr(deployments, "Reporter", MagicMock(return_value=MagicMock(Reporter, reporting=nullcontext)))
+    monkeypatch.setattr(deployments, "signal", MagicMock())
 
 
 @pytest.mark.parametrize("name", ["cityscapes", "cityscapes-fast"])
 def test_the_three_ways_to_add_an_entry_write_equal_settings(four_gpus, monkeypatch, name):
-    monkeypatch.setattr(deployments, "RunDisplay", MagicMock(return_value=MagicMock(flow_run=None)))
     empty, written = paths.PARAMS.read_text(), set()
     for add in (
         lambda: main(["new", "raw", "--like", name, "--name", name]),

@@ -4,6 +4,7 @@ import hashlib
 import importlib
 import os
 from collections import Counter
+from collections.abc import Collection
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -12,9 +13,11 @@ from pipeline import applications, params, paths
 from pipeline.context import InParts
 from pipeline.errors import BadFootage, InputError
 from pipeline.io import folders
+from pipeline.params.video_sources import SequenceLimits
 from pipeline.preprocessing.clips.sources.sequence_names import short_name
 from pipeline.preprocessing.clips.sources.source_footage import Footage
 from pipeline.preprocessing.clips.sources.source_sequence import SourceSequence
+from pipeline.runtime import log
 from pipeline.runtime.progress import notice
 
 NO_END = 1_000_000_000
@@ -25,8 +28,34 @@ def find_sequences(source: params.Source, files: list[str]) -> list[SourceSequen
     sequences: list[SourceSequence] = _source_module(source.kind).find_sequences(source, files)
     if isinstance(source, params.VideoFiles | params.Frames):  # other sources have folders with a fixed meaning
         sequences = _make_names_unique(_drop_linked_copies(sequences, folders.root(paths.raw(source.path))))
-        return [_with_frame_range(sequence, source) for sequence in sequences]
-    return sequences
+        sequences = [_with_frame_range(sequence, source) for sequence in sequences]
+    return _within_limits(sequences, source) if isinstance(source, SequenceLimits) else sequences
+
+
+def _within_limits(sequences: list[SourceSequence], limits: SequenceLimits) -> list[SourceSequence]:
+    """Applies `source.max_train` and `source.max_test`. Single labelled images are counted apart from videos."""
+    splits: dict[tuple[bool, bool], list[str]] = {}
+    for sequence in sorted(sequences, key=lambda sequence: hashlib.sha256(os.fsencode(sequence.name)).digest()):
+        is_test = sequence.parameters.get("test_frames") == "all"
+        splits.setdefault((is_test, sequence.is_video), []).append(sequence.name)
+    used = set[str]()
+    for (is_test, _), names in splits.items():
+        used.update(names[: limits.max_test if is_test else limits.max_train])
+    return [sequence for sequence in sequences if sequence.name in used]
+
+
+def incomplete(source: params.Source, files: list[str], needed: Collection[str]) -> list[str]:
+    """Returns what a half unpacked download lacks. `needed`: the kinds of ground truth in use, such as `label`."""
+    compare = getattr(_source_module(source.kind), "incomplete", None)
+    return [*compare(source, files, needed)] if compare else []
+
+
+def say_published_count(source: params.Source, files: list[str]) -> None:
+    """Prints how much of a published dataset these files are, whatever limits the source has."""
+    module = _source_module(source.kind)
+    sequences = module.find_sequences(source, files) if hasattr(module, "count_published") else []
+    if sequences and (found := module.count_published(sequences)):
+        log.say(f"Found {found}.")
 
 
 def _with_frame_range(sequence: SourceSequence, source: params.VideoFiles | params.Frames) -> SourceSequence:

@@ -82,7 +82,7 @@ def test_a_second_failure_names_the_clip(run_edges):
 def test_retries_pause_while_every_clip_fails():
     def count_attempts(trace):
         attempt = Mock(return_value=pool.Outcome("clip", "failed" if trace else "computed", trace=trace))
-        retries.run(attempt, job, on_start=Mock())
+        retries.run(attempt, job)
         return attempt.call_count
 
     job = Mock(pool.Job, stage=STAGES["edges"], is_trial=False)

@@ -47,8 +47,8 @@ class Names(Observer):
         super().__init__()
         self.parts: list[str] = []
 
-    def started(self, name: str) -> None:
-        self.parts += [name] * ("part" in name)
+    def planned(self, jobs) -> None:
+        self.parts += [job.name for job in jobs if "part" in job.name]
 
 
 def add_film(**machine) -> None:
