@@ -45,8 +45,9 @@ def _run_as_flow(
 ) -> bool:
     """Calls `work` in a flow run, and raises its exceptions. Returns False if the server could not start the run."""
     on_sigterm, outcome = signal.getsignal(signal.SIGTERM), Future[None]()
+    runner: Any = ThreadPoolTaskRunner(threads)
 
-    @flow(name=name, flow_run_name=title, task_runner=ThreadPoolTaskRunner(threads), persist_result=False)
+    @flow(name=name, flow_run_name=title, task_runner=runner, persist_result=False)
     def command() -> State[Any]:
         signal.signal(signal.SIGTERM, on_sigterm)
         # A task with tags would ask the server for their concurrency limits.

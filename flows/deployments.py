@@ -169,8 +169,8 @@ def _run_synced(targets: list[Target], reporter: Reporter, last: list[Any], *, a
 
     def transfer(name: str, work: Callable[[], None]) -> None:
         target, outcome = Target(name, targets[0].dataset), Future[None]()
-        task = tasks.stage.with_options(name=str(target))
-        last[:] = [task(target, partial(tasks.capturing_errors, work, outcome), wait_for=last, return_state=True)]
+        work_with_state = partial(tasks.capturing_errors, work, outcome)
+        last[:] = [tasks.named(target)(target, work_with_state, wait_for=last, return_state=True)]
         outcome.result()
 
     with synced(targets, transfer) as run:

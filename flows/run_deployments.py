@@ -52,7 +52,7 @@ OWN_FLOWS = FlowFilter(name=FlowFilterName(any_=[flow.name for flow in FLOWS]))
 PAPER_ENTRIES = ("cityscapes", "apolloscape", "faceforensics", "dance")
 POLL_SECONDS = 3.0
 """How often to ask the server for new runs, and to read params.yaml."""
-KILLED_SECONDS = 30
+KILLED_AFTER = timedelta(seconds=30)
 STOPPED_RUNS = DVC_TMP / "vid2vid-stopped-runs"
 HEARTBEAT = "prefect.flow-run.heartbeat"
 OWNER = "Runs in `{}` on `{}`."
@@ -128,7 +128,7 @@ async def _add_crash_detection() -> None:
 async def _cancel_stopped_runs() -> None:
     """Ends the runs that the last stop has cancelled, if an outage has kept them from reporting that."""
     if STOPPED_RUNS.is_file():
-        stopped = FlowRunFilter(id={"any_": STOPPED_RUNS.read_text().split()})
+        stopped = FlowRunFilter.model_validate({"id": {"any_": STOPPED_RUNS.read_text().split()}})
         async with get_client() as client:
             for run in await client.read_flow_runs(flow_run_filter=stopped):
                 if run.state_type in (StateType.PENDING, StateType.RUNNING, StateType.CRASHED):
@@ -138,12 +138,9 @@ async def _cancel_stopped_runs() -> None:
 
 async def _end_killed_tasks() -> None:
     """A killed process leaves its tasks Running. A run that has only missed heartbeats is Running again in seconds."""
-    crashed = FlowRunFilter(
-        tags={"all_": [environment.TAG]},
-        state={"type": {"any_": [StateType.CRASHED]}},
-        end_time={"before_": datetime.now(UTC) - timedelta(seconds=KILLED_SECONDS)},
-    )
-    running = TaskRunFilter(state={"type": {"any_": [StateType.RUNNING]}})
+    ended = {"tags": {"all_": [environment.TAG]}, "end_time": {"before_": datetime.now(UTC) - KILLED_AFTER}}
+    crashed = FlowRunFilter.model_validate(ended | {"state": {"type": {"any_": ["CRASHED"]}}})
+    running = TaskRunFilter.model_validate({"state": {"type": {"any_": ["RUNNING"]}}})
     async with get_client() as client:
         for task in await client.read_task_runs(flow_run_filter=crashed, task_run_filter=running):
             await client.set_task_run_state(task.id, Crashed(message="Its process was killed"))

@@ -46,6 +46,11 @@ def stage(target: Target, work: Callable[[], State[Any]]) -> State[Any]:
     return work()
 
 
+def named(target: Target) -> Any:
+    """Prefect applies `task_run_name` only when a task starts."""
+    return stage.with_options(name=str(target))
+
+
 def run_stages(scheduler: Scheduler, reporter: Reporter, after: Sequence[object] = ()) -> list[PrefectFuture[Any]]:
     """Submits a task for each stage, and waits for all. Returns those that no other follows."""
     graph, futures = scheduler.graph(), dict[Target, PrefectFuture[Any]]()
@@ -54,8 +59,8 @@ def run_stages(scheduler: Scheduler, reporter: Reporter, after: Sequence[object]
             for target, inputs in graph.items():
                 run = partial(scheduler.run_stage, target)
                 work = partial(show_stage, target, run, scheduler.observers[target], reporter)
-                upstream: Any = [futures[earlier] for earlier in inputs] or after
-                futures[target] = stage.with_options(name=str(target)).submit(target, work, wait_for=upstream)
+                upstream = [futures[earlier] for earlier in inputs] or after
+                futures[target] = named(target).submit(target, work, wait_for=upstream)
             wait([*futures.values()])
         wait([*futures.values()])  # a cancelled training saves its state
     return [futures[target] for target in graph.keys() - set().union(*graph.values())]
@@ -69,7 +74,7 @@ def show_stage(target: Target, run: Callable[[], StageEnding], observer: Observe
         reporter.send(artifacts.show_results, target)
         name = CACHED if result == "unchanged" else "Completed"
         name = LEFT_OUT if result == "ran" and summary and (summary.left_out or summary.bad_footage) else name
-        return Completed(name=name, message="; ".join(filter(None, [summary and summary.counts(), why])) or None)
+        return Completed(name=name, message="; ".join(filter(None, [summary.counts() if summary else "", why])) or None)
     for outcome in [outcome for outcome in summary.failed if outcome.trace][:MAX_TRACEBACKS] if summary else ():
         get_run_logger().error(f"{outcome.name}: {outcome.trace}")
     return Failed(message=why) if result == "failed" else Cancelled(message=why or "Finished work is kept")

@@ -21,8 +21,8 @@ from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, 
 from pipeline.evaluation.report.score_table import WIDTH, TableRow, as_latex, as_lines, describe_left_out, score_rows
 from pipeline.inference.provenance import flat_settings
 from pipeline.io.tables import escape_formula
+from pipeline.io.training_status import MAX_POINTS
 from pipeline.params.metrics import BY_KEY, MIN_GROUPS, REAL, TRAINING_FOOTAGE, method_labels
-from pipeline.training.curves import MAX_POINTS
 from pipeline.training.diagnostics import TEST_LOSS, TEST_WINDOWS
 
 TABLE, LATEX, CLIP_SCORES = FILES = "comparison.csv", "comparison.tex", "clip_scores.csv"
