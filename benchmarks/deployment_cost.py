@@ -7,8 +7,10 @@ import argparse
 import resource
 import time
 from contextlib import chdir
+from pathlib import Path
 from tempfile import TemporaryDirectory
 
+import numpy as np
 import psutil  # type: ignore[import-untyped]
 from prefect.client.orchestration import SyncPrefectClient
 
@@ -16,6 +18,8 @@ from benchmarks.deployments import prefect_server, vid2vid
 from benchmarks.measure import print_table
 from flows import environment, own_server
 from pipeline.project import edit_params
+from pipeline.project.create import create_if_missing
+from vid2vid import write_video
 
 
 def main() -> None:
@@ -33,18 +37,25 @@ def main() -> None:
 
 
 def add_dataset(clips: int) -> None:
-    """Rendered clips of `smoke`, with edges and optical flow."""
-    vid2vid("new", "--like", "smoke")
-    backends = {"segmentation": None, "instances": None, "edges": "canny"}
+    """Videos of noise, each a clip of 8 frames of 64x32, with edges and optical flow."""
+    Path("raw").mkdir()
+    for number in range(clips):
+        texture = np.random.default_rng(number).integers(0, 256, (8, 18, 3), np.uint8).repeat(4, 0).repeat(4, 1)
+        write_video(f"raw/{number}.mp4", np.stack([texture[:, t : t + 64] for t in range(8)]), frames_per_second=10)
+    create_if_missing()
+    entry = {
+        "source": {"kind": "videos", "path": "raw", "test_videos": ["0.mp4"]},
+        "clips": {"width": 64, "height": 32, "frames": 8},
+        "edges": {"backend": "canny"},
+    }
     with edit_params.editing() as content:
-        edit_params.put(content, ["datasets", "smoke", "source", "train_clips"], clips)
-        for section, backend in backends.items():
-            edit_params.put(content, ["datasets", "smoke", section, "backend"], backend)
+        edit_params.put(content, ["datasets", "tiny"], entry)
+    vid2vid("check", "tiny")
 
 
 def plain_run() -> float:
     before = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
-    vid2vid("run", "smoke", "--stage", "quality_page")
+    vid2vid("run", "tiny", "--stage", "quality_page")  # the deployment also runs the short stage `dataset`
     return sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]) - before
 
 
@@ -52,7 +63,7 @@ def deployment() -> float:
     with prefect_server() as url:
         client = SyncPrefectClient(url, auth_string=own_server.variables()[environment.CLIENT_PASSWORD])
         before = cpu_of_descendants()
-        run = client.create_flow_run_from_deployment(client.read_deployment_by_name("preprocess/smoke").id)
+        run = client.create_flow_run_from_deployment(client.read_deployment_by_name("preprocess/tiny").id)
         while not run.end_time:
             time.sleep(3)
             run = client.read_flow_run(run.id)

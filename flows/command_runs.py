@@ -21,8 +21,6 @@ from pipeline.engine.targets import Target
 from pipeline.engine.workers.dispatch import Observer
 from pipeline.runtime import progress
 
-PREFECT_LOGGERS = ("prefect", "prefect._internal", "EventsWorker", "APILogWorker")
-
 
 def run_stages(scheduler: Scheduler) -> None:
     def work(reporter: Reporter) -> State[Any]:
@@ -54,7 +52,7 @@ def _run_as_flow(
         with TagsContext(), Reporter().reporting() as reporter:
             return tasks.capturing_errors(lambda: work(reporter), outcome)
 
-    _keep_prefect_off_the_terminal()
+    connection.silence("prefect")  # the command prints all that matters
     if not (problem := connection.check()):
         try:
             with temporary_settings(connection.IMPATIENT | {"client.max_retries": 1}), tags(environment.TAG, *own_tags):
@@ -66,9 +64,3 @@ def _run_as_flow(
     if outcome.done():
         outcome.result()
     return outcome.done()
-
-
-def _keep_prefect_off_the_terminal() -> None:
-    logging.raiseExceptions = False  # Prefect would print each failed request for logs
-    for logger in map(logging.getLogger, PREFECT_LOGGERS):
-        logger.handlers, logger.propagate = [logging.NullHandler()], False

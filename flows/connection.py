@@ -1,5 +1,6 @@
 """Checks the Prefect server, keeps it from holding a process up, and has one-line messages for its errors."""
 
+import logging
 import os
 import sys
 from functools import cache
@@ -28,10 +29,17 @@ FLUSH_SECONDS = 10.0
 def guard() -> None:
     """Prepares this process for a server that stops."""
     sys.addaudithook(_require_own_server)  # Prefect opens connections in several threads, each with its own client
+    logging.raiseExceptions = False  # Prefect would print each failed request for logs
+    silence("prefect._internal", "prefect.events", "EventsWorker", "APILogWorker")  # and each unsent event
     problem_at_exit = cache(check)
     worker: Any
     for worker in (APILogWorker, EventsWorker):  # they would try each unsent item for seconds, without a limit
         worker._at_exit = lambda self: self.drain_all(timeout=0 if problem_at_exit() else FLUSH_SECONDS)
+
+
+def silence(*loggers: str) -> None:
+    for logger in map(logging.getLogger, loggers):
+        logger.handlers, logger.propagate = [logging.NullHandler()], False
 
 
 def _require_own_server(event: str, arguments: tuple[Any, ...]) -> None:

@@ -45,6 +45,8 @@ class Reporter(logging.Handler):
         """After the block, waits this long for a server that is away, unless the run is cancelled."""
         connection.guard()
         thread = Thread(target=copy_context().run, args=[self._report_until_ended], daemon=True)
+        for console in logging.getLogger().handlers:
+            console.addFilter(lambda record: not hasattr(record, "is_printed"))
         log.LOGGER.addHandler(self)
         thread.start()
         try:
@@ -74,7 +76,8 @@ class Reporter(logging.Handler):
     def emit(self, record: logging.LogRecord) -> None:
         if not getattr(record, "is_repeated", False):
             text = record.getMessage().strip().encode(errors="backslashreplace")  # a file's name may not be UTF-8
-            self._loggers.get(getattr(record, "stage", ""), self._loggers[""]).log(record.levelno, text.decode())
+            logger = self._loggers.get(getattr(record, "stage", ""), self._loggers[""])
+            logger.log(record.levelno, text.decode(), extra={"is_printed": True})
 
     def send(self, function: Callable[..., object], *arguments: Any, **named: Any) -> None:
         """Queues a call that needs the server. It belongs to the current task."""

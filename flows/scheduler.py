@@ -137,7 +137,7 @@ class Scheduler:
         if missing := [target for target in step.target.reads(self._params) if not self.run_stage(target).has_output]:
             return StageEnding("skipped", f"it needs {missing[0]}")
         try:
-            return StageEnding.of(self._run_when_free(step), table.why(step))
+            return StageEnding.of(self._run_when_free(step), table.why(step) if step.record else step.remark)
         except Exception as error:
             if isinstance(error, FilesInUse | Interrupted) or self._cancelled.is_set():
                 raise  # if this run continued, it would lock stages that the other run needs
