@@ -9,7 +9,7 @@ from typing import Any
 
 from prefect import State, flow, tags
 from prefect.context import TagsContext
-from prefect.exceptions import Abort
+from prefect.exceptions import Abort, TerminationSignal
 from prefect.settings import temporary_settings
 from prefect.task_runners import ThreadPoolTaskRunner
 
@@ -58,6 +58,11 @@ def _run_as_flow(
             with temporary_settings(connection.IMPATIENT | {"client.max_retries": 1}), tags(environment.TAG, *own_tags):
                 command(return_state=True)
         except (Exception, Abort) as error:
+            cause: BaseException | None = error
+            while isinstance(cause, Exception):
+                cause = cause.__context__
+            if isinstance(cause, KeyboardInterrupt | SystemExit | TerminationSignal):  # Prefect has failed to report it
+                raise cause from None
             problem = connection.describe_error(error)
     if problem:
         progress.notice(f"{problem}: {title} continues", logging.WARNING)

@@ -34,7 +34,7 @@ def guard() -> None:
     problem_at_exit = cache(check)
     worker: Any
     for worker in (APILogWorker, EventsWorker):  # they would try each unsent item for seconds, without a limit
-        worker._at_exit = lambda self: self.drain_all(timeout=0 if problem_at_exit() else FLUSH_SECONDS)
+        worker.drain = lambda self, at_exit=False: self.drain_all(timeout=0 if problem_at_exit() else FLUSH_SECONDS)
 
 
 def silence(*loggers: str) -> None:
@@ -45,7 +45,7 @@ def silence(*loggers: str) -> None:
 def _require_own_server(event: str, arguments: tuple[Any, ...]) -> None:
     """Refuses a connection if the project's server has stopped during the run. Anybody may have its port now."""
     if event == "socket.connect" and (url := os.environ.get(environment.OWN_API_URL)):
-        is_to_server = arguments[1][:2] == (httpx.URL(url).host, httpx.URL(url).port)
+        is_to_server = arguments[1][1:2] == (httpx.URL(url).port,)  # its host may be a name
         if is_to_server and own_server.variables().get(environment.API_URL) != url:
             raise ConnectionRefusedError("the server has stopped")
 

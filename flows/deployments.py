@@ -32,6 +32,8 @@ P = ParamSpec("P")
 
 OUTAGE_SECONDS = 24 * 3600.0
 """How long a run that has ended waits for its server, which must record the end."""
+SIGNALS = (signal.SIGINT, signal.SIGTERM)
+"""After Ctrl-C in the terminal of the server, a run gets both."""
 PARAMETERS = """
 
     Args:
@@ -106,10 +108,12 @@ def run_up_to(stages: list[str], dataset: str, path: str | None, **options: Any)
     def cancel(number: int, _frame: object) -> None:
         """Replaces Prefect's handler, which would let waiting stages start. Only the first signal counts."""
         reporter.is_cancelled = True
-        signal.signal(number, lambda *_: None)
-        raise SystemExit(128 + number)
+        for each in SIGNALS:
+            signal.signal(each, lambda *_: None)
+        raise KeyboardInterrupt if number == signal.SIGINT else SystemExit(128 + number)
 
-    signal.signal(signal.SIGTERM, cancel)
+    for number in SIGNALS:
+        signal.signal(number, cancel)
     for descriptor in (1, 2):  # stdout and stderr
         Thread(target=_discard_output_once_closed, args=[descriptor], daemon=True).start()
     command = f"the flow run {flow_run.name} of Prefect, {flow_run.id}"
@@ -171,7 +175,7 @@ def _run_synced(targets: list[Target], reporter: Reporter, last: list[Any], *, a
         target, outcome = Target(name, targets[0].dataset), Future[None]()
         work_with_state = partial(tasks.capturing_errors, work, outcome)
         last[:] = [tasks.named(target)(target, work_with_state, wait_for=last, return_state=True)]
-        outcome.result()
+        outcome.result() if outcome.done() else work()  # Prefect has not started the task
 
     with synced(targets, transfer) as run:
         state = _run_stages(targets, reporter, last, allow_training=allow_training)

@@ -20,6 +20,7 @@ from prefect.states import Running
 
 from flows import connection
 from pipeline.engine import run_log
+from pipeline.engine.targets import Target
 from pipeline.runtime import log, progress
 
 POLL_SECONDS = 3.0
@@ -55,16 +56,16 @@ class Reporter(logging.Handler):
             log.LOGGER.removeHandler(self)
             self._ended.set()
             if outage_seconds and not self.is_cancelled:
-                with suppress(SystemExit):  # SIGTERM only ends the wait
+                with suppress(SystemExit, KeyboardInterrupt):  # a signal only ends the wait
                     thread.join(outage_seconds)
             elif not self._is_in_outage:
                 thread.join(LAST_SECONDS)
             self._abandoned = True
 
     @contextmanager
-    def following(self, stage: str, refresh: Callable[..., None]) -> Iterator[None]:
+    def following(self, target: Target, refresh: Callable[..., None]) -> Iterator[None]:
         """Logs the records of a stage in the current task, and refreshes its progress during and after the block."""
-        self._loggers[stage] = get_run_logger()
+        self._loggers[str(target)] = self._loggers[target.stage] = get_run_logger()  # workers know only the stage
         self._views[refresh] = partial(copy_context().run, refresh)
         try:
             yield

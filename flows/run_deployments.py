@@ -8,7 +8,6 @@ import asyncio
 import re
 import socket
 import sys
-from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
@@ -100,7 +99,7 @@ async def serve(names: DeploymentNaming, command: str) -> None:
     runner, deployed = ProjectRunner(POLL_SECONDS), list[str]()
     await _add_crash_detection()
     await _cancel_stopped_runs()
-    kept = [] if names.only else await _remove_unused(names.prefix)
+    kept = [] if names.only else await _remove_unused(names)
     await deploy_new(runner, deployed, names, kept)
     running = asyncio.create_task(runner.start())
     while not (runner.started or running.done()):
@@ -150,18 +149,20 @@ def _wanted(all_params: Params) -> list[str]:
     return [*all_params.datasets(), *(name for name in PAPER_ENTRIES if name in all_params.catalog())]
 
 
-async def _remove_unused(prefix: str) -> list[str]:
-    """Deletes the deployments of other datasets. Returns those that stay, because of a schedule or own parameters."""
-    wanted, others = _wanted(load(paths.PARAMS)), defaultdict(list)
+async def _remove_unused(names: DeploymentNaming) -> list[str]:
+    """Deletes the deployments of other datasets. Returns those that stay: with a schedule, parameters or runs."""
+    all_params, others, kept = load(paths.PARAMS), {}, set()
     async with get_client() as client:
         for one in await client.read_deployments(flow_filter=OWN_FLOWS):
-            dataset = one.parameters.get("dataset", "")
-            if one.name == prefix + dataset and _owner() in (one.description or "") and dataset not in wanted:
-                others[dataset].append(one)
-        kept = [name for name in others if any(one.schedules or len(one.parameters) > 1 for one in others[name])]
-        for one in (one for name in others.keys() - kept for one in others[name]):
-            await client.delete_deployment(one.id)
-    return kept
+            dataset = str(one.parameters.get("dataset"))
+            is_own = _owner() in (one.description or "") or (not names.is_shared and dataset in all_params.catalog())
+            if is_own and one.name == names.prefix + dataset and dataset not in _wanted(all_params):
+                others[one.id], of_it = dataset, DeploymentFilter.model_validate({"id": {"any_": [one.id]}})
+                if one.schedules or len(one.parameters) > 1 or await client.count_flow_runs(deployment_filter=of_it):
+                    kept.add(dataset)
+        for unused in (key for key, dataset in others.items() if dataset not in kept):
+            await client.delete_deployment(unused)
+    return sorted(kept)
 
 
 async def deploy_new(runner: Runner, deployed: list[str], names: DeploymentNaming, kept: Sequence[str] = ()) -> None:

@@ -76,8 +76,10 @@ def taking_turn(dataset: str, deployment: str, flow_run: str, on_wait: OnWait) -
 
 
 def has_ticket(flow_run: str) -> bool:
-    with suppress(FileNotFoundError):  # another run has just ended
-        return any(flow_run in file.read_text() for file in TICKETS.glob("*"))
+    for file in TICKETS.glob("*"):
+        with suppress(FileNotFoundError):  # another run has just ended
+            if flow_run in file.read_text():
+                return True
     return False
 
 

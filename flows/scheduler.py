@@ -142,7 +142,7 @@ class Scheduler:
             if isinstance(error, FilesInUse | Interrupted) or self._cancelled.is_set():
                 raise  # if this run continued, it would lock stages that the other run needs
             problem = str(error) if isinstance(error, InputError) else storage_problem(error)
-            with log.in_stage(step.target.stage):
+            with log.in_stage(str(step.target)):
                 log.error(problem or traceback.format_exc())
             return StageEnding("failed", problem or one_line(error))
 
@@ -156,5 +156,8 @@ class Scheduler:
             with run_queue.holding_gpus(self._params.machine) if needs_gpus and self._on_wait else nullcontext():
                 return self.prepared.run_stage(step, self.observers[step.target])
 
-        with self._gpus if needs_gpus else nullcontext(), log.in_stage(stage):
-            return run_queue.when_free(attempt, self._on_wait)
+        with log.in_stage(str(step.target)):
+            if needs_gpus and self._gpus.locked():
+                log.note(f"{step.target} is waiting for another stage on the GPUs")
+            with self._gpus if needs_gpus else nullcontext():
+                return run_queue.when_free(attempt, self._on_wait)

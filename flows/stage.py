@@ -173,7 +173,7 @@ def run_and_report(target: Target, observer: "Observer", *, is_checked: bool = F
         from pipeline.engine import run_log, runner
         from pipeline.project import machine
 
-    with log.in_stage(target.stage):
+    with log.in_stage(str(target)):
         if STAGES[target.stage].has_checkpoints:
             machine.warn_of_too_many_threads(load(paths.PARAMS).machine)
         try:

@@ -68,7 +68,7 @@ def run_stages(scheduler: Scheduler, reporter: Reporter, after: Sequence[object]
 
 def show_stage(target: Target, run: Callable[[], StageEnding], observer: Observer, reporter: Reporter) -> State[Any]:
     """Runs a stage with its log, its progress and its artifacts. Returns its final state."""
-    with reporter.following(target.stage, ProgressView(target, observer).refresh):
+    with reporter.following(target, ProgressView(target, observer).refresh):
         result, why, summary = ending = run()
     if ending.has_output:
         reporter.send(artifacts.show_results, target)

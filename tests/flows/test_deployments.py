@@ -3,6 +3,7 @@
 import logging
 import re
 import shutil
+import signal
 from collections.abc import Iterator
 from typing import Any
 from unittest.mock import MagicMock
@@ -43,6 +44,7 @@ def cancel(run: Any) -> None:
 ENDINGS = {
     "kill-flow": (lambda run: run.processes()[0].kill(), "Crashed"),
     "cancel-flow": (cancel, "Cancelled"),
+    "ctrl-c": (lambda run: [*map(run.processes()[0].send_signal, (signal.SIGINT, signal.SIGTERM))], "Cancelled"),
     "sigterm": (lambda run: run.processes()[0].terminate(), "Cancelled"),
 }
 """How a run is ended, and the state that it and its stage then get."""

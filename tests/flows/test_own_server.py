@@ -118,7 +118,7 @@ def test_experiments_find_the_server_but_other_machines_do_not(here, tmp_path, m
 def test_a_run_sends_nothing_to_the_port_after_the_server_has_stopped(here, other_server):
     url, received = other_server
     with own_server.recording() as record:
-        record(OWN | {API_URL: url})
+        record(OWN | {API_URL: (url := url.replace("127.0.0.1", "localhost"))})
         with temporary_settings({"api.url": environment.select_server()}):
             assert "refuses the password" in connection.check()
     received.clear()

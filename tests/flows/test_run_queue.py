@@ -107,6 +107,7 @@ def scheduler_of(on_wait, monkeypatch):
     monkeypatch.setattr("flows.scheduler.table", Mock(rerun_message=lambda _: ""))
     monkeypatch.setattr("flows.scheduler.stage_outputs", Mock())
     monkeypatch.setattr(Target, "reads", lambda *_: [])
+    monkeypatch.setattr("flows.scheduler.with_upstream", lambda targets, _: targets)
     target = Target("train", "mine")
     prepared = MagicMock(targets=[target], steps=[Mock(target=target)], all_params=Mock(machine=MACHINE))
     prepared.running().__exit__.return_value = False

@@ -81,6 +81,8 @@ def test_missing_weights_and_libraries_are_listed_for_all_stages_ahead(tmp_path,
     folder.mkdir(parents=True)
     for frame in range(30):
         (folder / f"aachen_000000_{frame:06d}_leftImg8bit.png").touch()
+    (labels := tmp_path / "gtFine/train/aachen").mkdir(parents=True)
+    (labels / "aachen_000000_000019_gtFine_labelIds.png").touch()
     here = {"catalog.cityscapes.source.path": str(tmp_path)}
     missing = refusal("cityscapes", here).splitlines()
     assert missing[0] == "cityscapes still needs:"
