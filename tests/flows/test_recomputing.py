@@ -57,11 +57,11 @@ def test_a_retry_saves_the_request_unless_an_earlier_attempt_has(monkeypatch):
     def retry(day):
         flow_run = Mock(flow_name="preprocess", run_count=2, scheduled_start_time=datetime(2025, 1, day, tzinfo=UTC))
         monkeypatch.setattr(deployments, "flow_run", flow_run)
-        deployments._run([Target("edges", "base")], None, Mock(), trial=False, recompute="edges")
+        switches = dict.fromkeys(("trial", "sync", "dry", "quick"), False)
+        deployments._run([Target("edges", "base")], None, Mock(deployments.Reporter), recompute="edges", **switches)
         return load(paths.PARAMS).entry("base").recompute["edges"]
 
     monkeypatch.setattr(deployments, "_run_stages", Mock())
-    monkeypatch.setattr(deployments, "subprocesses", Mock())
     assert retry(day=1) == retry(day=1) < retry(day=2)
 
 
