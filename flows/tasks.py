@@ -26,11 +26,11 @@ from pipeline.errors import InputError, Interrupted, one_line
 
 MAX_TRACEBACKS = 20
 """A stage logs this many. All are in runs/."""
-REPEATS = ("Task run failed with state", "Finished in state Failed", "Finished in state Cancelled")
+REPEATS = ("Task run failed with state", "Finished in state")
 
 
 def _is_new(record: logging.LogRecord) -> bool:
-    """Returns False for Prefect's copies of an error that the run has logged already."""
+    """Returns False for Prefect's copies of a result that the run has logged already."""
     is_traceback = record.exc_info and isinstance(record.exc_info[1], FailedRun | CancelledRun)
     is_own = getattr(record, "flow_name", "") in ("preprocess", "train", "evaluate", "run", "stage")
     return not (is_traceback or (is_own and record.getMessage().startswith(REPEATS)))

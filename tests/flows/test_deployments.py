@@ -128,7 +128,7 @@ def test_a_dry_run_changes_nothing_and_a_recomputation_counts_unusable_videos(se
     before = params.read_text()
     try:
         change_params(params, {"datasets": {DATASET: {"clips": {"max_left_out": 0.5}}}})
-        served.raw(one="1", broken="unusable")
+        served.raw(one="to recompute", broken="unusable")
         settings, dry = params.read_text(), start(dry=True, recompute="optical_flow")
         assert (dry.final_state().name, dry.state().message) == ("DryRun", "5 stages would run")
         wait_for(lambda: "broken.txt is new" in str(dry.logs()), 60, dry.logs)
