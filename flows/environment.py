@@ -14,6 +14,7 @@ from flows import own_server
 from pipeline import paths
 from pipeline.errors import InputError, as_input_error
 from pipeline.runtime.progress import notice
+from pipeline.runtime.text import read_text
 
 API_URL = "PREFECT_API_URL"
 """Address of the Prefect server. Empty: no server."""
@@ -111,7 +112,7 @@ def with_dotenv() -> dict[str, str | None]:
 
 def _toml(path: Path) -> dict[str, Any]:
     with as_input_error(f"{path}: is no valid TOML file"):
-        return tomllib.loads(path.read_text(encoding="utf-8-sig")) if path.is_file() else {}
+        return tomllib.loads(read_text(path)) if path.is_file() else {}
 
 
 def select_server() -> str:

@@ -26,6 +26,7 @@ from pipeline.params.file import load, parse
 from pipeline.params.metrics import WARPED_REFERENCE
 from pipeline.params.model_types import require_ability
 from pipeline.preprocessing.clips import raw_files
+from pipeline.runtime.text import decode
 
 UNCOMPARED = ("quality_page", "report", "tables")
 
@@ -55,10 +56,10 @@ class Experiment:
     def _entry(self) -> params.Entry:
         if not self.revision:
             return load(paths.PARAMS).entry(self.dataset)
-        project = self._project
+        project, name = self._project, Path(f"{self.revision}:{paths.PARAMS}")
         with as_input_errors(f"{self.label} has no {paths.PARAMS}"):
-            text = project.read_text(str(paths.PARAMS), encoding="utf-8-sig")
-        return parse(text, Path(f"{self.revision}:{paths.PARAMS}")).entry(self.dataset)
+            content = project.read_bytes(str(paths.PARAMS))
+        return parse(decode(content, name), name).entry(self.dataset)
 
     def file(self, stage: str, name: str) -> Path:
         """Returns a file of a stage's output. It is missing if the output does not have it."""

@@ -21,6 +21,7 @@ from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, load
+from pipeline.runtime.text import decode
 
 ARGUMENTS = "refs/exps/exec/EXEC_MERGE:./.dvc/tmp/repro.dat"
 """Where DVC keeps the targets of the running experiment. It does not keep the overrides."""
@@ -33,7 +34,8 @@ Setting = tuple[str, ...]
 def require_effect(baseline: str, command: list[str]) -> None:
     """Raises InputError for an override without effect. `baseline`: a commit. `command`: that of DVC's process."""
     now, targets = yaml_file.read(paths.PARAMS), _targets()
-    committed = yaml_file.values(_git_show(f"{baseline}:./{paths.PARAMS}").decode("utf-8-sig"), paths.PARAMS) or now
+    in_git = f"{baseline}:./{paths.PARAMS}"
+    committed = yaml_file.values(decode(_git_show(in_git), in_git), paths.PARAMS) or now
     changed = [*_differences(committed, now)]  # they include uncommitted edits, which are no overrides
     if "exec-run" in command:  # it was queued, so its command line is gone
         workspace = yaml_file.read(Path(os.environ["DVC_ROOT"], paths.PARAMS))

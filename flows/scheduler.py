@@ -25,6 +25,7 @@ from pipeline.engine.unused_stages import is_unused
 from pipeline.engine.workers.dispatch import Observer
 from pipeline.errors import InputError, Interrupted, one_line, storage_problem, with_unit
 from pipeline.runtime import log
+from pipeline.runtime.text import aligned
 
 MAX_ERROR_LINES = 20
 
@@ -86,10 +87,10 @@ class Scheduler:
         if self.has_succeeded:
             return final_messages.show_result(self.prepared.targets, self._params)
         rows = [
-            (key, end.result, end.summary.counts() if end.summary else end.why * (end.result == "skipped"))
+            (str(key), end.result, end.summary.counts() if end.summary else end.why * (end.result == "skipped"))
             for key, end in self.endings().items()
         ]
-        log.say("\n".join([*table.aligned(rows), self.summary()]))
+        log.say("\n".join([*aligned(rows), self.summary()]))
 
     def run(self) -> None:
         """Runs the stages without Prefect."""

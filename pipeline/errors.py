@@ -26,6 +26,10 @@ class BadFootage(InputError):
     """A video or sequence is damaged, empty or too short. A dataset may leave it out: see `clips.max_left_out`."""
 
 
+class NotUtf8(InputError):
+    """A text file has another encoding. Code that skips files of other kinds must not skip this one."""
+
+
 class NoUsableClips(InputError):
     """All clips of a dataset, or of one of its splits, are left out."""
 
@@ -56,6 +60,16 @@ def as_input_error(problem: str, if_damaged: type[InputError] = InputError) -> I
             raise
         kind = InputError if is_system_error(error) else if_damaged
         raise kind(f"{problem} ({one_line(error)})") from None
+
+
+@contextmanager
+def suppress_unless_encoding(*errors: type[Exception]) -> Iterator[None]:
+    """Like `contextlib.suppress`, but lets NotUtf8 through: the file may have a split, labels or captions."""
+    try:
+        yield
+    except errors as error:
+        if isinstance(error, NotUtf8):
+            raise
 
 
 def is_system_error(error: BaseException) -> bool:

@@ -9,7 +9,7 @@ from pipeline.engine import absent_footage, extra_maps
 from pipeline.engine.cache import foreign_files
 from pipeline.engine.cache.stage_outputs import adopt_outputs
 from pipeline.engine.stages import STAGES
-from pipeline.errors import InputError, did_you_mean, format_names
+from pipeline.errors import InputError, did_you_mean, format_names, suppress_unless_encoding
 from pipeline.io.images.files import IMAGES
 from pipeline.io.manifest import Row
 from pipeline.io.store import walk_files
@@ -81,7 +81,7 @@ def _unused_media(entry: params.Entry, files: list[str]) -> set[str]:
     media = {file for file in files if raw_files.is_in_source(file) and file.lower().endswith(MEDIA)}
     if len(media) < 2 or (entry.clips.keep_older and not getattr(entry.source, "sequences", None)):
         return set()  # older_clips.py recognizes the footage of former sequences by its hashes
-    with suppress(InputError):  # the stage that reads the files reports it
+    with suppress_unless_encoding(InputError):  # the stage that reads the files reports it
         media -= {file for sequence in find_sequences(entry.source, sorted(files)) for file in sequence.all_files}
         media -= {file for given in extra_maps.find_given_maps(entry, files).values() for file in given.files}
     return media

@@ -15,13 +15,14 @@ from pathlib import Path
 import numpy as np
 
 from pipeline import params, paths
-from pipeline.errors import InputError, as_input_error, format_names
-from pipeline.io import folders, manifest, outputs, tables, video, video_tables
+from pipeline.errors import as_input_error, format_names
+from pipeline.io import folders, manifest, outputs, video, video_tables
 from pipeline.io.manifest import Row
 from pipeline.io.tables import as_one_line
 from pipeline.io.video.frame_rate import TIME_TOLERANCE
 from pipeline.io.video_tables import VideoSegment
 from pipeline.runtime.progress import notice
+from pipeline.runtime.text import read_text
 
 FILE = "captions.json"
 """In the outputs of the stages `clips` and `captions`."""
@@ -153,12 +154,8 @@ def clip_caption(captions: Mapping[str, Caption], clip: Row) -> str:
 
 def _read_caption_file(path: Path) -> str:
     """Returns the text of VIDEO.txt on one line, or an empty string."""
-    try:
-        file = paths.caption(path)
-        return as_one_line(tables.read_text(file)) if file else ""
-    except InputError as problem:  # no stage needs it
-        notice(f"warning: a caption is left out: {problem}")
-        return ""
+    file = paths.caption(path)
+    return as_one_line(read_text(file)) if file else ""
 
 
 def _ends_before_a_scene(path: Path, scenes: Iterable[VideoSegment], clips: list[Row]) -> bool:

@@ -16,9 +16,10 @@ from functools import cache, lru_cache
 from pathlib import Path
 from typing import Any, Literal
 
-from pipeline.errors import InputError, as_input_error, format_names, short_repr, with_unit
+from pipeline.errors import InputError, NotUtf8, as_input_error, format_names, short_repr, with_unit
 from pipeline.io import folders, tables
 from pipeline.io.video.files import VIDEOS
+from pipeline.runtime.text import read_text
 
 METADATA = re.compile(r"(^|/)(metadata[^/]*\.(csv|jsonl|json)|(train|val|validation|test)\.jsonl)$", re.IGNORECASE)
 VIDEO_LIST = re.compile(r"(^|/)videos?\.txt$", re.IGNORECASE)
@@ -121,6 +122,8 @@ def _read_once(
             with as_input_error(f"{root / names[0]}: is not a table of videos, with a row such as {EXAMPLE}"):
                 rows = _read_rows(*(root / name for name in names))
             _add_table(listed, rows, names, videos)
+        except NotUtf8:
+            raise
         except InputError as problem:
             listed.problems.append(str(problem))
     if not listed.captions and (unread := [file for file in others if _seems_to_have_captions(root / file)]):
@@ -329,7 +332,7 @@ def _pair_lines(videos: Path, prompts: Path) -> list[Row]:
 
     An empty line is an empty caption, unless the lists only fit without their empty lines.
     """
-    lines = [tables.read_text(path).removesuffix("\n").split("\n") for path in (videos, prompts)]
+    lines = [read_text(path).removesuffix("\n").split("\n") for path in (videos, prompts)]
     filled = [[line for line in of_file if line.strip()] for of_file in lines]
     for names, texts in (filled, lines):
         if len(names) == len(texts):

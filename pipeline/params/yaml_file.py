@@ -1,6 +1,5 @@
 """Reads YAML files. Raises InputError for files that are not valid."""
 
-import json
 import re
 from collections.abc import Iterable, Iterator
 from copy import deepcopy
@@ -15,6 +14,7 @@ from ruamel.yaml.error import MarkedYAMLError, YAMLError
 from ruamel.yaml.events import AliasEvent, CollectionEndEvent, CollectionStartEvent, ScalarEvent
 
 from pipeline.errors import InputError, one_line
+from pipeline.runtime.text import read_text
 
 MAX_BYTES = 10_000_000
 MAX_DEPTH = 50
@@ -30,7 +30,9 @@ def read(path: Path) -> Any:
 
 
 def text(path: Path) -> str:
-    return text_and_encoding(path)[0]
+    if path.is_file() and path.stat().st_size > MAX_BYTES:
+        raise InputError(f"{path} has more than {MAX_BYTES:,} bytes, which is too much for settings")
+    return read_text(path)
 
 
 def values(text: str, path: Path) -> Any:
@@ -81,18 +83,6 @@ def _describe_error(error: Exception, text: str) -> str:
     return f"line {number + 1}: {one_line(problem)}"
 
 
-def text_and_encoding(path: Path) -> tuple[str, str]:
-    """Returns the text of a file, with its line ends, and its encoding. UTF-8 and UTF-16 can have a byte-order mark."""
-    try:
-        if path.stat().st_size > MAX_BYTES:
-            raise InputError(f"{path} has more than {MAX_BYTES:,} bytes, which is too much for settings")
-        content = path.read_bytes()
-        encoding = json.detect_encoding(content)
-        return content.decode(encoding), encoding
-    except (OSError, UnicodeDecodeError) as error:
-        raise InputError(f"{path} cannot be read: {one_line(error)}") from None
-
-
 @dataclass
 class _Node:
     """A value, counted with everything in it."""
@@ -129,8 +119,12 @@ def _check_limits(events: Iterable[Any], path: Path) -> None:
 
 def in_one_line(value: Any) -> str:
     """Formats a mapping or a list as YAML, such as `{score: 0.5, rest: components}`."""
+    return dumps(value, flow_style=True).strip()
+
+
+def dumps(value: Any, *, flow_style: bool = False) -> str:
     yaml, text = YAML(typ="safe", pure=True), StringIO()
-    yaml.default_flow_style, yaml.width = True, NO_WRAPPING
+    yaml.default_flow_style, yaml.width = flow_style, NO_WRAPPING
     yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]  # ruamel's types are too narrow
     yaml.dump(value, text)
-    return text.getvalue().strip()
+    return text.getvalue()

@@ -12,6 +12,7 @@ from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.io.images.files import IMAGES
 from pipeline.io.video.files import COMMON, VIDEOS
+from pipeline.params import yaml_file
 from pipeline.project import machine, stage_files
 from pipeline.runtime import log
 
@@ -125,12 +126,8 @@ def new_params() -> str:
     defaults = before_datasets[before_datasets.index("\nmachine:") + 1 :]
     for name, number in {"threads": machine.threads(), "workers": machine.workers()}.items():
         defaults = re.sub(rf"(?m)^  {name}: \d+", f"  {name}: {number}", defaults, count=1)
-    lines = "".join(f"  {name}: {version}\n" for name, version in versions.installed().items())
-    section_of_versions = (
-        "# Versions of the stages, by which DVC knows what is out of date. "
-        f"`vid2vid update` raises them.\nversions:\n{lines}"
-    )
-    return PARAMS_BEGINNING + defaults + section_of_versions
+    comment = "# Versions of the stages, by which DVC knows what is out of date. `vid2vid update` raises them.\n"
+    return PARAMS_BEGINNING + defaults + comment + yaml_file.dumps({"versions": versions.installed()})
 
 
 def _add_lines(path: Path, lines: tuple[str, ...]) -> None:

@@ -42,7 +42,7 @@ def editing(then: Callable[[], None] = lambda: None) -> Iterator[CommentedMap]:
     """
     try:
         with Store(paths.store()).locked(str(paths.PARAMS.resolve())):
-            text, encoding = yaml_file.text_and_encoding(paths.PARAMS)
+            text = yaml_file.text(paths.PARAMS)
             values = yaml_file.values(text, paths.PARAMS)
             content = _load(text)
             before = _dump(content)
@@ -53,7 +53,7 @@ def editing(then: Callable[[], None] = lambda: None) -> Iterator[CommentedMap]:
                 raise InputError(f"{paths.PARAMS} cannot be changed without changing other values: edit the file")
             with _restored_after_error(paths.PARAMS):
                 with outputs.replacing(paths.PARAMS) as new:
-                    new.write_text(after, encoding, newline="\r\n" if "\r\n" in text else "\n")
+                    new.write_text(after, "utf-8", newline="\r\n" if b"\r\n" in paths.PARAMS.read_bytes() else "\n")
                 then()
     except OSError as error:
         raise InputError(f"{paths.PARAMS} cannot be changed: {one_line(error)}") from None
@@ -153,7 +153,7 @@ def copy_entry(text: str, sections: list[str], name: str) -> CommentedMap:
 def _load(text: str) -> Any:
     yaml = YAML()
     yaml.preserve_quotes = True
-    content = yaml.load(text.replace("\r\n", "\n"))
+    content = yaml.load(text)
     for collection in _collections(content):
         collection.anchor.always_dump = bool(collection.anchor.value)  # otherwise, an unused anchor is dropped
     return content

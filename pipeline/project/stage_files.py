@@ -6,7 +6,6 @@ brings new versions, so the stage `scan` writes them down.
 
 import shutil
 from copy import deepcopy
-from io import StringIO
 from pathlib import Path
 from typing import Any
 
@@ -124,15 +123,7 @@ def text(file: Path, *, in_checkout: bool) -> str:
     content: dict[str, Any] = ({"vars": [f"../{paths.PARAMS}"]} if is_below else {}) | {"stages": stages}
     if not is_below:
         content["metrics"] = [paths.main_scores(DATASET).parent.as_posix()]
-    return f"{BEGINNING}{IN_CLONE if in_checkout else IN_PROJECT}\n{_as_yaml(content)}"
-
-
-def _as_yaml(content: dict[str, Any]) -> str:
-    yaml, written = YAML(typ="safe"), StringIO()
-    yaml.default_flow_style = False
-    yaml.sort_base_mapping_type_on_output = False  # type: ignore[assignment]  # ruamel's types are too narrow
-    yaml.dump(content, written)
-    return written.getvalue()
+    return f"{BEGINNING}{IN_CLONE if in_checkout else IN_PROJECT}\n{yaml_file.dumps(content)}"
 
 
 def _command(stage: str, in_checkout: bool) -> str:

@@ -92,6 +92,7 @@ def as_bytes(number: float) -> str:
 
 
 def format_duration(seconds: float) -> str:
+    """Formats an estimate. humanize is too coarse to plan with: it calls 35 hours "a day"."""
     for unit, length in (("days", 86400), ("hours", 3600), ("minutes", 60)):
         if seconds >= 2 * length:
             decimals = 0 if seconds >= 10 * length else 1
@@ -139,6 +140,8 @@ def transient_bars() -> Iterator[None]:
 
 
 class Bar(tqdm):  # type: ignore[misc]  # tqdm has no types
+    """Adds whole lines for log files, and heartbeats: tqdm alone redraws one line with carriage returns."""
+
     seconds_left: float | None = None
     """Set it if later items take longer than earlier ones. Otherwise, it is computed from the speed."""
 

@@ -24,6 +24,7 @@ from pipeline.preprocessing.clips.sources import VIDEOS, SourceSequence, frames
 from pipeline.preprocessing.clips.sources.videos import footage_files
 from pipeline.runtime import log
 from pipeline.runtime.progress import notice_all
+from pipeline.runtime.text import aligned
 
 FOOTAGE = "footage"
 LEFT_OUT = "footage that is left out"
@@ -55,17 +56,14 @@ def show(
     files = [file for file in files if not file.startswith("/")]
     roles = assign_roles(entry, source, sequences, files)
     names = _names(source, [*roles.get(FOOTAGE, ()), *roles.get(LEFT_OUT, ())])
+    words = {FOOTAGE: "targets", LEFT_OUT: "targets that are left out"} if INPUT in entry.extra_maps else {}
     rows = []
     for role, role_files in roles.items():
         groups = path_forms.limit_groups(path_forms.group_by_pattern(role_files, names), MOST_LINES.get(role, 3))
         for pattern, group in groups.items():
-            shows_file = len(group) == 1 and role in (LEFT_OUT, UNUSED)
-            rows.append((path_forms.as_pattern(group[0]) if shows_file else pattern, f"{len(group):,}", role))
-    widths = [max((len(row[column]) for row in rows), default=0) for column in (0, 1)]
-    log.say(f"The files in {source.path}:")
-    words = {FOOTAGE: "targets", LEFT_OUT: "targets that are left out"} if INPUT in entry.extra_maps else {}
-    for pattern, count, role in rows:
-        log.say(f"  {pattern:{widths[0]}}  {count:>{widths[1]}}  {words.get(role, role)}")
+            shown = path_forms.as_pattern(group[0]) if len(group) == 1 and role in (LEFT_OUT, UNUSED) else pattern
+            rows.append((f"  {shown}", f"{len(group):,}", words.get(role, role)))
+    log.say("\n".join([f"The files in {source.path}:", *aligned(rows, ("left", "right"))]))
     if with_options:
         _show_twins(source, roles)
     notice_all(_unread_splits(source, roles.get(UNUSED, []), files, sequences[0].listed_as if sequences else ""))

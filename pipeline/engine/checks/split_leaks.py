@@ -1,14 +1,13 @@
 """Finds what makes test scores too good: training on a published test split, and a person in both splits."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 from pipeline import params
 from pipeline.engine.checks import duplicates
 from pipeline.engine.job_interface import Upstream
-from pipeline.errors import InputError, format_names
+from pipeline.errors import InputError, format_names, suppress_unless_encoding
 from pipeline.io import manifest
 from pipeline.preprocessing.clips import groups, published_splits, raw_files
 from pipeline.preprocessing.clips.sources import VIDEOS, SourceSequence, faceforensics, find_sequences
@@ -77,7 +76,7 @@ def split_facts(dataset: str, source: params.Source, upstream: Upstream) -> dict
     has_groups = getattr(source, "group_by", None) or isinstance(source, params.FaceForensics)
     files = sorted(row["path"] for row in raw_files.last_scan(dataset)) if has_groups or unusable else []
     group_of: dict[str, str] = {}
-    with suppress(InputError, OSError):  # a clone may lack the footage and its tables
+    with suppress_unless_encoding(InputError, OSError):  # a clone may lack the footage and its tables
         if has_groups:
             group_of = sequence_groups(source, files)
         if unusable:

@@ -1,7 +1,5 @@
 """Formats the result of a dry run: a line for each stage, and why it runs again."""
 
-from collections.abc import Sequence
-
 from pipeline import applications, params, paths
 from pipeline.engine.cache.training_keys import TrainingKeys
 from pipeline.engine.checkpoints import resuming
@@ -14,18 +12,14 @@ from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import format_names, one_line, with_unit
 from pipeline.params.file import Params
 from pipeline.runtime import log
+from pipeline.runtime.text import aligned
 
 MOST_CAUSES = 5
 
 
 def lines(steps: list[StageForecast]) -> list[str]:
     """Returns a line for each stage that is used: its name, what it would do, and why."""
-    return aligned([(step.target, _describe_work(step), why(step)) for step in steps if step.is_used])
-
-
-def aligned(rows: Sequence[tuple[Target, str, str]]) -> list[str]:
-    first, second = (max((len(str(row[column])) for row in rows), default=0) for column in (0, 1))
-    return [f"{target!s:{first}}  {work:{second}}  {cause}".rstrip() for target, work, cause in rows]
+    return aligned([(str(step.target), _describe_work(step), why(step)) for step in steps if step.is_used])
 
 
 def show(steps: list[StageForecast], target: Target, all_params: Params) -> None:

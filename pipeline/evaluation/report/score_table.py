@@ -136,7 +136,10 @@ def _winners(by_column: Mapping[int, Any], metric: Metric) -> list[int]:
 
 
 def as_lines(labels: Sequence[str], rows: Sequence[TableRow]) -> list[str]:
-    """Returns the table within WIDTH characters. Long cells are shortened, and many columns go into several blocks."""
+    """Returns the table within WIDTH characters. Long cells are shortened, and many columns go into several blocks.
+
+    tabulate cannot divide a table, and a run with nothing to do, which prints the scores, would have to import it.
+    """
     unmarked = " " if any(row.best for row in rows) else ""
     parts = [re.split(r" (?=\((?:baseline|ground truth)\)$)", label) for label in labels]  # a role gets its own line
     table = [["", *(text + unmarked for text in line)] for line in zip_longest(*parts, fillvalue="")]
@@ -164,7 +167,10 @@ def _shorten(texts: Sequence[str], most: int) -> list[str]:
 
 
 def as_latex(labels: Sequence[str], rows: Sequence[TableRow], caption: str) -> str:
-    """Returns a float with a line for each method, as papers have it. It needs the package booktabs."""
+    """Returns a float with a line for each method, as papers have it. It needs the package booktabs.
+
+    tabulate leaves Greek letters unescaped, which pdfLaTeX rejects, and has no rules between blocks of metrics.
+    """
     blocks = []
     for start in range(0, len(rows), LATEX_COLUMNS):
         metrics = rows[start : start + LATEX_COLUMNS]

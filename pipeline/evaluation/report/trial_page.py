@@ -18,6 +18,7 @@ from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.known_answers.verdicts import Verdict
 from pipeline.runtime.costs import CostEstimate
 from pipeline.runtime.progress import as_bytes, format_duration
+from pipeline.runtime.text import aligned
 from pipeline.vision import visualize
 
 PICTURE_WIDTH = 640
@@ -104,17 +105,12 @@ class Findings:
 
     def lines(self) -> list[str]:
         """Returns the table, the sums and the failures, for a terminal."""
-        columns = self.columns()
-        rows = [list(columns), *(row[: len(columns)] for row in self.rows())]
-        with_figures = [row for row in rows if len(row) == len(columns)]
-        widths = [max(len(row[n]) for row in (with_figures if n else rows)) for n in range(len(columns))]
-        table = ["  ".join(map(str.ljust, row, widths)).rstrip() for row in rows]
+        rows = [row[: len(self.columns())] for row in ([*COLUMNS], *self.rows())]
+        figures = iter(aligned(row[1:] for row in rows if len(row) > 2))  # a remark spans all their columns
+        table = aligned((row[0], next(figures) if len(row) > 2 else row[1]) for row in rows)
+        if checks := [(title, verdict.status, verdict.details) for title, verdict in self.verdicts]:
+            table += ["", *aligned([("backend", "known-answer check", ""), *checks])]
         examples = [f"A caption: {result.caption}" for result in self.results if result.caption]
-        if self.verdicts:
-            table += ["", f"{'backend':{widths[0]}}  known-answer check"]
-            table += [
-                f"{title:{widths[0]}}  {verdict.status:11}  {verdict.details}" for title, verdict in self.verdicts
-            ]
         return [*table, "", *examples, self.summary(), *self.warnings, *self.failures]
 
     def show(self) -> int:

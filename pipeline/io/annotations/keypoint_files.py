@@ -14,6 +14,7 @@ from pipeline.errors import InputError, as_input_error
 from pipeline.io import tables
 from pipeline.io.images import read_exact, read_size
 from pipeline.io.keypoints import BODY, FACE, LEFT_HAND, PARTS, POINTS, RIGHT_HAND
+from pipeline.runtime.text import read_text
 
 OPENPOSE = {
     "pose_keypoints_2d": BODY,
@@ -134,13 +135,11 @@ def read_landmarks(path: Path, count: int = 68) -> Float32[np.ndarray, "n 2"]:
     NaN means not found: `nan,nan`, or `0,0` or `-1,-1` in many lines.
     """
     with as_input_error(f"{path}: must have lines `x,y`"):
-        lines = [line.strip(" ,;\t") for line in tables.read_text(path).split("\n")]
-        if not any(lines):
+        text = "\n".join(line.strip(" ,;\t") for line in read_text(path).split("\n"))
+        delimiter = next((mark for mark in ";\t" if mark in text), ",")  # beside the others, a comma is decimal
+        if not (lines := [" ".join(row).replace(",", ".") for row in tables.readings(text)[delimiter]]):
             raise ValueError("it is empty")
-        delimiter = next((mark for mark in ";\t," if any(mark in line for line in lines)), None)
-        if delimiter != ",":
-            lines = [line.replace(",", ".") for line in lines]
-        points = np.loadtxt(lines, np.float32, delimiter=delimiter, ndmin=2, quotechar='"')
+        points = np.loadtxt(lines, np.float32, ndmin=2)
     if points.shape != (count, 2):
         raise InputError(
             f"{path}: has {points.shape[0]} lines of {points.shape[1]} numbers; a face has {count} lines `x,y`"

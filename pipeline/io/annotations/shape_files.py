@@ -18,9 +18,10 @@ from jaxtyping import Bool
 from pycocotools import mask as coco_mask
 
 from pipeline.errors import InputError, as_input_error
-from pipeline.io import folders, tables
+from pipeline.io import folders
 from pipeline.io.annotations.packed_labels import Labels, ObjectIds
 from pipeline.io.palettes import Palette
+from pipeline.runtime.text import read_text
 
 TRIANGLE = 6
 """A polygon has at least this many coordinates. Four are a box."""
@@ -55,7 +56,7 @@ def _read_coco(path: Path, version: tuple[int, int]) -> Coco | None:
     letters = path.read_bytes().replace(b"\0", b"")  # UTF-16 has zero bytes; an unrelated file may have any encoding
     if b'"segmentation"' not in letters or b'"image_id"' not in letters:
         return None
-    content = json.loads(tables.read_text(path))
+    content = json.loads(read_text(path))
     if not isinstance(content, dict):  # the predictions of a model are a list
         return None
     categories = {category["id"]: str(category["name"]) for category in content["categories"]}
@@ -84,7 +85,7 @@ def have_confidence_and_track(files: Iterable[Path]) -> bool:
     A single line cannot tell: `0.91 1` is also a corner at the bottom of the frame.
     """
     is_likely = False
-    for words in (line.split() for file in files for line in tables.read_text(file).splitlines()):
+    for words in (line.split() for file in files for line in read_text(file).splitlines()):
         if len(words) % 2:  # the class, and pairs of numbers
             if not words[-1].isdecimal() or len(words) <= TRIANGLE:
                 return False
@@ -100,7 +101,7 @@ def read_yolo(path: Path, *, confidence_and_track: bool = False) -> list[Annotat
     `confidence_and_track`, it ends with both, or only the confidence if the object has no track.
     """
     shapes = []
-    for number, line in enumerate(tables.read_text(path).splitlines(), start=1):
+    for number, line in enumerate(read_text(path).splitlines(), start=1):
         if not line.strip():
             continue
         with as_input_error(f"{path}: line {number} is not CLASS X Y X Y ..., with fractions of the width and height"):

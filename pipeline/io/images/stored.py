@@ -70,7 +70,7 @@ class StoredImage:
         return replace(self, alpha=np.rint(alpha).astype(self.values.dtype))
 
     def save(self, path: Path) -> None:
-        """Writes a PNG file."""
+        """Writes a PNG file. `cv2.imencodeWithMetadata` fails on profiles with padding, which Pillow reads."""
         bgr = self.values[..., ::-1]
         channels = bgr if self.alpha is None else np.dstack([bgr, self.alpha])
         content = cv2.imencode(".png", channels, [cv2.IMWRITE_PNG_COMPRESSION, 3])[1].tobytes()

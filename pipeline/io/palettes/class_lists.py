@@ -19,11 +19,12 @@ from typing import Any
 
 from pipeline import paths
 from pipeline.errors import InputError, as_input_error, short_repr
-from pipeline.io import palettes, tables
+from pipeline.io import palettes
 from pipeline.io.palettes import VOID, Class, Palette, class_tables, colours
 from pipeline.io.palettes.class_names import canonical
 from pipeline.io.palettes.colours import Colour
 from pipeline.runtime.progress import notice
+from pipeline.runtime.text import read_text
 
 LABELMAP, CLASS_NAMES = "labelmap.txt", "class_names.txt"
 COLOUR_LISTS = ("colors.txt", "label_colors.txt", "class_dict.csv")
@@ -46,7 +47,7 @@ def read(path: Path, void: Sequence[int] = ()) -> Palette:
     """Reads a list of classes in any of the formats above. `void`: the ids in a JSON file that mean no label."""
     if path.suffix.lower() == ".json":
         return _read_json(path, void)
-    lines = [line for line in map(str.strip, tables.read_text(path).split("\n")) if line and not line.startswith("#")]
+    lines = [line for line in map(str.strip, read_text(path).split("\n")) if line and not line.startswith("#")]
     if path.name.lower() == LABELMAP:
         return _parse_labelmap(lines, path)
     try:
@@ -75,7 +76,7 @@ def _with_colours(classes: list[tuple[int, str]], path: Path) -> list[class_tabl
 
 def _read_json(path: Path, void: Sequence[int]) -> Palette:
     with as_input_error(f"{path}: is not valid JSON"):
-        listed = json.loads(tables.read_text(path))
+        listed = json.loads(read_text(path))
     try:
         if isinstance(listed, list):
             listed = {class_["name"]: class_["id"] for class_ in listed}

@@ -11,6 +11,7 @@ from pipeline.errors import InputError, as_input_error, short_repr
 from pipeline.io import tables
 from pipeline.io.palettes.colours import Colour
 from pipeline.runtime.progress import notice
+from pipeline.runtime.text import read_text
 
 RGB = ("red", "green", "blue")
 COLUMNS = {
@@ -44,9 +45,9 @@ class ClassRow(NamedTuple):
 
 def read(path: Path) -> list[ClassRow]:
     """Returns an empty list if the file has no colours."""
-    text = tables.read_text(path)
+    text = read_text(path)
     with as_input_error(f"{path}: is damaged, perhaps by a missing quote"):
-        readings = {delimiter: tables.split_cells(text, delimiter, strict=False) for delimiter in tables.DELIMITERS}
+        readings = {delimiter: [*rows] for delimiter, rows in tables.readings(text).items()}
     readings[" "] = [words for line in text.split("\n") if (words := re.findall(r'[^\s,;|"]+', line))]
     for delimiter, lines in readings.items():
         for number, line in enumerate(lines):
@@ -66,9 +67,9 @@ def read(path: Path) -> list[ClassRow]:
 
 def read_numbered(path: Path) -> list[tuple[int, str]]:
     """Returns the ids and names of a list without colours, or an empty list if the file has another form."""
-    text = tables.read_text(path)
-    for delimiter in tables.DELIMITERS:
-        titles, *rows = _without_comments(tables.split_cells(text, delimiter, strict=False)) or [[]]
+    text = read_text(path)
+    for reading in tables.readings(text).values():
+        titles, *rows = _without_comments([*reading]) or [[]]
         header = [*map(_column, titles)]
         id_title = next((title for title in ID_TITLES if title in header), None)
         name_title = next((title for title in ("name", *NAME_TITLES) if title in header), None)

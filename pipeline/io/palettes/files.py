@@ -8,9 +8,10 @@ from pydantic import ValidationError
 
 from pipeline import paths
 from pipeline.errors import InputError
-from pipeline.io import outputs, tables
+from pipeline.io import outputs
 from pipeline.io.palettes.palette import Palette
 from pipeline.params import yaml_file
+from pipeline.runtime.text import read_text
 
 
 def load(name: str) -> Palette:
@@ -21,7 +22,7 @@ def load(name: str) -> Palette:
         raise InputError(
             f"palette {name}: there is no such palette; built in are {built_in}, or give the path of a .yaml file"
         )
-    written = yaml_file.values(tables.read_text(path), path)
+    written = yaml_file.values(read_text(path), path)
     if path.parent == Path(__file__).parent and "extends" in written:
         base = load(written["extends"])
         written = {"classes": [*base.classes, *written["classes"]], "void": base.void}
@@ -45,6 +46,7 @@ def is_built_in(palette: Palette) -> bool:
 
 
 def save(palette: Palette, path: Path) -> None:
+    """Writes a class on each line. ruamel.yaml would write other bytes, and so change the hash of a saved palette."""
     lines = [f"  - {json.dumps(asdict(c), ensure_ascii=False)}\n" for c in palette.classes]  # JSON is YAML, too
     with outputs.replacing(path) as file:
         file.write_text(f"classes:\n{''.join(lines)}void: {list(palette.void)}\n", encoding="utf-8")

@@ -14,7 +14,7 @@ from jaxtyping import UInt8
 from PIL import Image
 
 from pipeline import params
-from pipeline.errors import BadFootage, InputError
+from pipeline.errors import BadFootage, InputError, suppress_unless_encoding
 from pipeline.io.images.files import group_by_folder, subfolder
 from pipeline.io.video import frames as frames_of_video
 from pipeline.io.video.files import filter_videos
@@ -248,7 +248,7 @@ def _find_layout(
 
 
 def _has_outlines(root: Path, files: list[str], chosen: FolderLayout) -> bool:
-    with suppress(InputError):  # unusable annotations do not matter beside label images
+    with suppress_unless_encoding(InputError):  # unusable annotations do not matter beside label images
         return shape_source.find(root, files, chosen) is not None
     return False
 

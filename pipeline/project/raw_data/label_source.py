@@ -9,7 +9,7 @@ from pathlib import Path, PurePosixPath
 from pipeline import params, paths
 from pipeline.engine.cache import foreign_files
 from pipeline.errors import InputError
-from pipeline.io import palettes, tables
+from pipeline.io import palettes
 from pipeline.io.annotations.label_files import sample_files
 from pipeline.io.images.files import subfolder
 from pipeline.io.palettes import VOID, Palette, class_lists, class_tables
@@ -21,6 +21,7 @@ from pipeline.project.raw_data.known_datasets import KnownDataset
 from pipeline.project.raw_data.label_classes import LabelReading
 from pipeline.project.raw_data.label_values import LabelSurvey
 from pipeline.runtime.progress import notice, track
+from pipeline.runtime.text import read_text
 
 DROPPED = 40
 """If at most one of this many frames lacks its label image, these frames are left out.
@@ -266,7 +267,7 @@ def _file_of_classes(root: Path, files: list[str], labels: list[str], survey: La
 
 def _read_class_lines(path: Path) -> tuple[str, ...]:
     """Returns the lines of a list. Their order only matters if it gives the ids."""
-    lines = tables.read_text(path).strip().splitlines()
+    lines = read_text(path).strip().splitlines()
     return tuple(lines if path.name.lower() == class_lists.CLASS_NAMES else sorted(lines))
 
 

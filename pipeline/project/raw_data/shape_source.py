@@ -1,13 +1,12 @@
 """Finds labels in the formats of COCO and YOLO, and their classes."""
 
 from collections.abc import Collection
-from contextlib import suppress
 from os.path import commonpath
 from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
 from pipeline.engine.cache import foreign_files
-from pipeline.errors import InputError
+from pipeline.errors import InputError, suppress_unless_encoding
 from pipeline.io import palettes
 from pipeline.io.annotations import shape_files
 from pipeline.io.images.files import filter_images, subfolder
@@ -53,7 +52,7 @@ def _common_folder(files: Collection[str]) -> str:
 
 
 def _has_outlines(path: Path) -> bool:
-    with suppress(InputError):  # another kind of text
+    with suppress_unless_encoding(InputError):  # another kind of text
         has_both = shape_files.have_confidence_and_track([path])
         return any(shape.outline for shape in shape_files.read_yolo(path, confidence_and_track=has_both))
     return False

@@ -109,7 +109,7 @@ def test_results_of_mechanical_turk(pairs, won, total, interval):
 
 def test_tables_that_a_spreadsheet_has_saved_again(tmp_path):
     (tmp_path / "pairs.csv").write_text("pair,clip,a,b\nabcdefgh,NA,null,'=1+1\n")
-    (tmp_path / "answers.csv").write_bytes("person;pair;answer\r\nJörg;abcdefgh;b\r\n;;\r\n".encode("cp1252"))
+    (tmp_path / "answers.csv").write_bytes("person;pair;answer\r\nJörg;abcdefgh;b\r\n;;\r\n".encode())
     (row,) = study.read([tmp_path / "pairs.csv", tmp_path / "answers.csv"]).to_dict("records")
     assert (row["preferred"], row["over"], row["answers"]) == ("=1+1", "null", 1)
 

@@ -9,7 +9,6 @@ from hypothesis import strategies as st
 
 from pipeline.errors import InputError
 from pipeline.io import tables
-from pipeline.runtime.progress import notice
 
 ROWS = [{"name": "Zoë.mp4", "why": "a, b; c"}, {"name": "007", "why": "NA"}, {"name": "1e5", "why": ""}]
 TEXT = 'name,why\nZoë.mp4,"a, b; c"\n007,NA\n1e5,\n'
@@ -20,8 +19,6 @@ TEXT = 'name,why\nZoë.mp4,"a, b; c"\n007,NA\n1e5,\n'
     [
         TEXT.encode(),
         TEXT.encode("utf-8-sig"),
-        TEXT.encode("utf-16"),
-        TEXT.encode("cp1252"),
         TEXT.replace("\n", "\r\n").encode(),
         TEXT.replace("\n", "\r").encode(),
         'Name;Why\n Zoë.mp4 ;"a, b; c"\n007;NA\n1e5\n'.encode(),
@@ -39,16 +36,9 @@ def test_the_same_table_saved_in_other_ways(tmp_path, raw):
 @pytest.mark.parametrize(
     ("raw", "problem"),
     [
-        ("name,why\nмама,a\n".encode("cp1251"), "cannot be read as text; save it as UTF-8"),
-        ("name,why\nкот,a\n".encode("cp1251"), "cannot be read as text"),
-        ("name,why\na,犬が走る\n".encode("shift_jis"), "cannot be read as text"),
-        ("name,why\na,Mężczyzna idzie ścieżką\n".encode("cp1250"), "cannot be read as text"),
-        ("name,why\na,Mädchen\n".encode("cp850"), "cannot be read as text"),
-        ("name,why\na,the dog’s toy\n".encode("gbk"), "cannot be read as text"),
-        ("name,why\na,小狗\n".encode("gbk"), "cannot be read as text"),
-        ("name,why\na,Größe für Bäume\n".encode("mac_roman"), "cannot be read as text"),
-        ("name,why\na,café’s\n".encode() + b"\xe9", "cannot be read as text"),
-        ("name,why\nZoë,a\n".encode("mac_roman"), "cannot be read as text; save it as UTF-8"),
+        ("name,why\nağaç,a\n".encode("cp1254"), "cannot be read as text; save it as UTF-8"),
+        (TEXT.encode("utf-16"), "cannot be read as text; save it as UTF-8"),
+        ("name,why\n".encode("utf-16-le"), "cannot be read as text; save it as UTF-8"),
         (b"name,reason\na,b\n", "is not a table with the columns name and why"),
         (b"name,why\na, b.mp4,c\n", "the row .* has more values than there are columns"),
         (b'name,why\n"a,b\nc,d\n', "is damaged"),
@@ -60,27 +50,6 @@ def test_a_table_that_could_be_misread_raises(tmp_path, raw, problem):
     (tmp_path / "a.csv").write_bytes(raw)
     with pytest.raises(InputError, match=f"a.csv: {problem}"):
         tables.read(tmp_path / "a.csv", ("name", "why"))
-
-
-@pytest.mark.parametrize(
-    "text",
-    [
-        "The dog’s toy",
-        "“Stop” – and go…",
-        "Größe",
-        "„Süße“ Äpfel",
-        "ação",
-        "«\xa0Été\xa0» à 20\xa0°C, 5 €",
-        "Œuf",
-        "it‘s",
-        "¿Qué?",
-    ],
-)
-def test_prose_in_the_plain_csv_of_excel(tmp_path, text, capsys):
-    notice.cache_clear()
-    (tmp_path / "a.csv").write_bytes(f"name;why\r\na;{text}\r\n".encode("cp1252"))
-    assert tables.read(tmp_path / "a.csv", ("name", "why")) == [{"name": "a", "why": text}]
-    assert "a.csv as Western European text" in capsys.readouterr().err
 
 
 @settings(derandomize=True, max_examples=200)

@@ -2,6 +2,7 @@ import json
 
 import pytest
 
+from pipeline.errors import NotUtf8
 from pipeline.io import video_tables
 
 CAPTION = 'Un café, "noir"'
@@ -15,7 +16,6 @@ def read(folder, texts, encoding="utf-8"):
     return video_tables.read(folder, [*texts, "videos/a.mp4", "x/a.mp4"])
 
 
-@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "cp1252"])
 @pytest.mark.parametrize(
     "texts",
     [
@@ -27,8 +27,10 @@ def read(folder, texts, encoding="utf-8"):
         {"videos.txt": "x/a.mp4\nvideos/a.mp4", "prompts.txt": f"\n{CAPTION}\n"},
     ],
 )
-def test_each_kind_of_table_gives_the_caption(tmp_path, texts, encoding):
-    listed = read(tmp_path, texts, encoding)
+def test_each_kind_of_table_gives_the_caption(tmp_path, texts):
+    with pytest.raises(NotUtf8):
+        read(tmp_path, texts, "utf-16")
+    listed = read(tmp_path, texts, "utf-8-sig")
     assert (listed.captions, listed.tables, listed.problems) == ({"videos/a.mp4": CAPTION}, {*texts}, [])
 
 

@@ -13,7 +13,7 @@ def nested_aliases(last: str, times: int) -> str:
     )
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig"])
 def test_encodings(tmp_path, encoding):
     path = tmp_path / "a.yaml"
     path.write_bytes("name: Zoë\r\n".encode(encoding))

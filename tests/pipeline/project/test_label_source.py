@@ -77,7 +77,7 @@ def expected(frames) -> dict[int, list]:
 
 @pytest.mark.parametrize(
     ("inside", "encoding", "labelled"),
-    [("", "utf-8", range(FRAMES)), ("job_7", "utf-16", SOME), ("", "cp1252", range(FRAMES - 1))],
+    [("", "utf-8", range(FRAMES)), ("job_7", "utf-8-sig", SOME), ("", "utf-8", range(FRAMES - 1))],
 )
 def test_an_export_of_cvat(raw, inside, encoding, labelled):
     """Frames that nobody has labelled have black masks."""

@@ -103,7 +103,7 @@ def _read_npz(file: Path) -> np.ndarray:
 
 
 def _read_pfm(file: Path) -> np.ndarray:
-    """Only the sign of the scale counts: it gives the order of the bytes. Rows begin at the bottom."""
+    """Reads rows from the bottom up. OpenCV divides by the scale, of which only the sign counts: the byte order."""
     with file.open("rb") as opened:
         header = PFM_HEADER.match(opened.read(256))
     if not header:

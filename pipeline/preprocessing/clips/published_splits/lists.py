@@ -6,15 +6,16 @@ A list has the split in its name (val.txt, instances_val.json), in a column, or 
 import csv
 import re
 from collections.abc import Iterator, Sequence
-from contextlib import suppress
 from pathlib import Path, PurePosixPath
 from typing import Any
 
+from pipeline.errors import suppress_unless_encoding
 from pipeline.io import tables
 from pipeline.io.video.files import VIDEOS
 from pipeline.io.video_tables import METADATA
 from pipeline.params import yaml_file
 from pipeline.preprocessing.clips.published_splits.names import has_train_and_other, splits_of_names
+from pipeline.runtime.text import read_text
 
 LISTS = (".txt", ".lst", ".csv", ".json", ".jsonl", ".yaml", ".yml")
 HMDB_LIST = re.compile(r".+_test_split(\d)\.txt")
@@ -52,7 +53,7 @@ def read_all(root: Path, files: Sequence[str]) -> Iterator[tuple[str, list[Colum
             elif path.stem in split_of or is_about_all:
                 # If a list with a split in its name cannot be read, this empty entry leads to a warning.
                 columns = [{(split_of[path.stem], "")}] if path.stem in split_of else None
-                with suppress(ValueError, csv.Error):
+                with suppress_unless_encoding(ValueError, csv.Error):
                     columns = _read_columns(root / path, split_of.get(path.stem, ""))
                 if columns:
                     yield str(path), columns
@@ -60,8 +61,8 @@ def read_all(root: Path, files: Sequence[str]) -> Iterator[tuple[str, list[Colum
 
 def _read_hmdb_list(path: Path) -> Column:
     """Reads a list of HMDB51. Returns nothing for another kind of list, such as one with the numbers of classes."""
-    with suppress(ValueError):
-        text = tables.read_text(path).strip()
+    with suppress_unless_encoding(ValueError):
+        text = read_text(path).strip()
         lines = HMDB_LINE.findall(text)
         if len(lines) == len(text.splitlines()) and not path.with_stem(path.stem.replace("_test_", "_train_")).exists():
             return {(HMDB_SPLITS[number], video) for video, number in lines if number in HMDB_SPLITS}
@@ -70,7 +71,7 @@ def _read_hmdb_list(path: Path) -> Column:
 
 def _read_columns(path: Path, split: str) -> list[Column]:
     """Returns the columns of a list that may name files. `split` is that of the file's name, or empty."""
-    text, ending = tables.read_text(path), path.suffix.lower()
+    text, ending = read_text(path), path.suffix.lower()
     if ending in (".txt", ".lst"):
         records = [{"name": re.split(r"[,;\t]", line)[0].strip('" ')} for line in text.splitlines()]
     elif ending == ".csv":
@@ -90,7 +91,7 @@ def _read_columns(path: Path, split: str) -> list[Column]:
 def _parse_csv(text: str) -> list[dict[str, str]]:
     """Returns the rows of a CSV file. Without a header, the first column has the names."""
     delimiter = max(tables.DELIMITERS, key=text.partition("\n")[0].count)
-    first, *others = tables.split_cells(text, delimiter, strict=False)
+    first, *others = tables.readings(text)[delimiter]
     header = [name.lower() for name in first]
     if "split" in header or any(map(NAME_COLUMN.fullmatch, header)):
         return [dict(zip(header, row, strict=False)) for row in others]

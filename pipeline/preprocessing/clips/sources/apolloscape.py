@@ -10,7 +10,6 @@ for testing, and `test`, whose labels are hidden, is not used. Of other records,
 
 import re
 from collections.abc import Collection, Iterator
-from contextlib import suppress
 from datetime import datetime
 from functools import partial
 from itertools import groupby, pairwise
@@ -19,6 +18,7 @@ from pathlib import Path
 from statistics import median_low
 
 from pipeline import params, paths
+from pipeline.errors import InputError, suppress_unless_encoding
 from pipeline.io import palettes
 from pipeline.io.annotations import instance_files
 from pipeline.preprocessing.clips.sources import (
@@ -30,6 +30,7 @@ from pipeline.preprocessing.clips.sources import (
     sequence_name,
 )
 from pipeline.preprocessing.clips.sources.street_downloads import label_coding, label_images, lacking
+from pipeline.runtime.text import read_text
 
 FILE = r"(?:.*/)?(road\d+_(?:ins|seg))/%s/(Record(\d+)/Camera[ _]\d)/(\d{6}_\d{9})_Camera_\d%s"
 """Groups: 1 top folder, 2 record and camera, 3 number of the record, 4 date and time."""
@@ -77,8 +78,8 @@ def _listed_splits(source: params.Apolloscape, files: list[str]) -> dict[str, st
     """Returns the split of each frame in the published lists, by its date and time."""
     split_of: dict[str, str] = {}
     for match in filter(None, map(LIST.fullmatch, files)):
-        with suppress(FileNotFoundError):  # the footage is absent
-            text = (paths.raw(source.path) / match[0]).read_text(errors="replace")
+        with suppress_unless_encoding(InputError):  # the footage is absent
+            text = read_text(paths.raw(source.path) / match[0])
             split_of |= dict.fromkeys(re.findall(r"\d{6}_\d{9}", text), match[1])
     return split_of
 

@@ -8,17 +8,17 @@ task-7-annotation-9-by-USER-TAG-CLASS-0.png    Label Studio, which names the fra
 import json
 import re
 from collections.abc import Sequence
-from contextlib import suppress
 from pathlib import Path, PurePosixPath
 from urllib.parse import unquote
 
 import numpy as np
 from jaxtyping import UInt8
 
-from pipeline.errors import InputError
+from pipeline.errors import InputError, suppress_unless_encoding
 from pipeline.io import tables
 from pipeline.io.images import read_layer
 from pipeline.runtime.progress import notice
+from pipeline.runtime.text import read_text
 
 LABEL_STUDIO = re.compile(r"task-(?P<task>\d+)-annotation-(?P<annotation>\d+)-by-[^-]*-[^-]+-(?P<name>.+)-\d+\.png")
 
@@ -83,8 +83,8 @@ def _read_task_texts(root: Path, files: list[str]) -> dict[int, list[str]]:
     """
     texts: dict[int, list[str]] = {}
     for file in (file for file in files if file.lower().endswith(".json")):
-        with suppress(ValueError, TypeError, KeyError, AttributeError):  # the file of another program
-            for task in json.loads(tables.read_text(root / file)):
+        with suppress_unless_encoding(ValueError, TypeError, KeyError, AttributeError):  # the file of another program
+            for task in json.loads(read_text(root / file)):
                 texts[task["id"]] = [
                     unquote(value) for value in task.get("data", task).values() if isinstance(value, str)
                 ]

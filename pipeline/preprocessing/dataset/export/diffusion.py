@@ -7,6 +7,8 @@ from functools import partial
 from itertools import compress
 from pathlib import Path
 
+import tomlkit
+
 from pipeline.errors import format_names
 from pipeline.io import arrays
 from pipeline.preprocessing.clips import repeats
@@ -84,11 +86,8 @@ def _musubi_config(folder: Path, control: str, *, frames: int, size: list[int]) 
         f"{name}_directory": str(folder / subfolder)
         for name, subfolder in {"video": "video", "control": control, "cache": ".cache"}.items()
     }
-    tables = {"[general]": general, "[[datasets]]": {**folders, "frame_extraction": "full", "max_frames": frames}}
-    lines = []
-    for title, values in tables.items():
-        lines += [title, *(f"{name} = {json.dumps(value, ensure_ascii=False)}" for name, value in values.items()), ""]
-    return "\n".join(lines)
+    dataset = {**folders, "frame_extraction": "full", "max_frames": frames}
+    return tomlkit.dumps({"general": general, "datasets": [dataset]})
 
 
 def _remarks(export: Export, frames: int, frozen: list[str]) -> Iterator[str]:

@@ -107,7 +107,6 @@ LINES = [f"{x},{y}" for x, y in FACE.tolist()]
     [
         "\n".join(LINES).encode(),
         "\r\n".join([*LINES, "", ""]).encode("utf-8-sig"),
-        "\n".join(LINES).encode("utf-16"),
         "\n".join([line.replace(",", ";").replace(".", ",") + ";;" for line in LINES]).encode(),
         "\n".join([line.replace(",", "\t") for line in LINES]).encode(),
         "\n".join([line.replace(",", "  ") for line in LINES]).encode(),

@@ -1,5 +1,6 @@
 import pytest
 
+from pipeline.errors import InputError
 from pipeline.preprocessing.clips.published_splits import splits_of_files, splits_of_sequences
 from pipeline.preprocessing.clips.published_splits.names import splits_of_names
 
@@ -24,8 +25,8 @@ def test_other_words_count_beside_their_training_split():
 @pytest.mark.parametrize(
     ("name", "text", "encoding"),
     [
-        ("val.txt", "Straße 2\r\n", "cp1252"),
-        ("Validation.TXT", "D:\\data\\videos\\Straße 2.mp4\t7\n", "utf-16"),
+        ("val.txt", "Straße 2\r\n", "utf-8"),
+        ("Validation.TXT", "D:\\data\\videos\\Straße 2.mp4\t7\n", "utf-8-sig"),
         ("val.json", '[["Stra\\u00dfe 2"]]', "utf-8"),
         ("val.csv", ",class_name,videos\n0,videos,Straße 2.mp4\n", "utf-8"),
         ("splits.json", '{"train": [], "val": [{"video": "Straße 2"}]}', "utf-8"),
@@ -36,6 +37,14 @@ def test_lists(tmp_path, name, text, encoding):
     (tmp_path / name).write_text(text, encoding=encoding)
     videos = ["videos/Straße.mp4", "videos/Straße 2.mp4"]
     assert [*splits_of_files(tmp_path, [name, *videos], videos).values()] == ["", "val"]
+
+
+@pytest.mark.parametrize("name", ["val.txt", "videos.csv", "splits.json", "run_test_split1.txt"])
+def test_a_list_in_another_encoding_is_refused_but_an_absent_one_is_not(tmp_path, name):
+    assert splits_of_files(tmp_path, [name, "a.mp4"], ["a.mp4"]) == {"a.mp4": ""}
+    (tmp_path / name).write_text("Straße.mp4", encoding="cp1252")
+    with pytest.raises(InputError, match=f"{name}: .* save it as UTF-8"):
+        splits_of_files(tmp_path, [name, "a.mp4"], ["a.mp4"])
 
 
 def test_the_number_of_a_sequence_is_not_taken_for_that_of_a_frame(tmp_path):

@@ -163,7 +163,10 @@ def test_videos_with_captions_become_clips_for_diffusion_without_a_test(make, ca
         runner.run("synthesize", "x")
 
     before = raw_scan.scan("x"), paths.manifest(paths.stage("x", "clips")).read_text()
-    Path("raw/a.txt").write_text('- a "café",\r\nat night\r\n', encoding="utf-16")
+    Path("raw/a.txt").write_text("ağaç", encoding="cp1254")
+    with pytest.raises(InputError, match=r"a\.txt: .* save it as UTF-8"):
+        runner.run("clips", "x")
+    Path("raw/a.txt").write_text('- a "café",\r\nat night\r\n', encoding="utf-8-sig")
     assert raw_scan.scan("x") != before[0] and runner.run("clips", "x").computed == 0
     assert paths.manifest(paths.stage("x", "clips")).read_text() == before[1]  # later stages depend only on this
     main(["export-dataset", "x", "out", "--for", "diffusion"])
