@@ -123,9 +123,11 @@ class Reporter(logging.Handler):
         if self._is_in_outage:  # Prefect sends the task states of the outage only with the next event
             self._is_in_outage = False
             emit_event("vid2vid.reconnected", {"prefect.resource.id": f"prefect.flow-run.{self._id}"})
+        if self._ended.is_set():
+            return
         if state.is_crashed():  # the server has missed heartbeats
             client.set_flow_run_state(self._id, Running())
         # Commands have no runner, and that of a deployment may miss the cancellation after an outage.
-        if (state.is_cancelling() or state.is_cancelled()) and not (self.is_cancelled or self._ended.is_set()):
+        if (state.is_cancelling() or state.is_cancelled()) and not self.is_cancelled:
             self.is_cancelled = True
             os.kill(os.getpid(), signal.SIGTERM)
