@@ -29,11 +29,6 @@ from pipeline.training import curves
 
 PREVIEW_SIZE = (1200, 900)
 """Larger previews are shrunk, because the page is sent again and again."""
-SIDE_BY_SIDE = (
-    '<svg xmlns="http://www.w3.org/2000/svg" width="1080" height="600" viewBox="0 0 1080 600">'
-    '<image href="{}" width="344" height="600" preserveAspectRatio="xMinYMin"/>'
-    '<image href="{}" x="368" width="712" height="600" preserveAspectRatio="xMinYMin"/></svg>'
-)
 
 
 class ProgressView:
@@ -73,24 +68,21 @@ class ProgressView:
 
 def _page(job: Job, status: dict[str, Any]) -> str:
     folders = map(paths.previews, (job.store.work_path(job.key), job.store.path(job.key)))
-    pictures, is_tall = {}, False
+    pictures = {}
     with suppress(OSError, ValueError):  # there is none yet, or the training has just ended and moved it
         preview = max((file for folder in folders for file in folder.glob("[0-9]*.png")), key=lambda f: int(f.stem))
-        pictures[f"Preview of step {int(preview.stem):,}"], is_tall = _read_preview(preview)
+        pictures[f"Preview of step {int(preview.stem):,}"] = _read_preview(preview)
     if status["losses"].get("step"):
         pictures["Loss terms"] = _data_url("svg+xml", curves.as_svg(pd.DataFrame(status["losses"])).encode())
-    if is_tall and len(pictures) == 2:  # one picture, because the UI does not shrink a table to fit
-        pictures = {". ".join(pictures): _data_url("svg+xml", SIDE_BY_SIDE.format(*pictures.values()).encode())}
     return "\n\n".join(f"**{title}**\n\n![{title}]({url})" for title, url in pictures.items()) or "No losses yet."
 
 
 @lru_cache(maxsize=8)
-def _read_preview(file: Path) -> tuple[str, bool]:
-    """Returns the image as a data URL, and whether it is higher than wide."""
+def _read_preview(file: Path) -> str:
     with Image.open(file) as image:
         image.thumbnail(PREVIEW_SIZE)
         image.save(jpeg := BytesIO(), "JPEG", quality=92, subsampling=0)
-    return _data_url("jpeg", jpeg.getvalue()), image.height > image.width
+    return _data_url("jpeg", jpeg.getvalue())
 
 
 def _data_url(kind: str, content: bytes) -> str:

@@ -2,6 +2,7 @@ import asyncio
 import os
 import socket
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from unittest.mock import AsyncMock, Mock
 
 import httpx
@@ -149,3 +150,15 @@ def test_prefect_is_started_again_if_it_dies(server: Server) -> None:
     assert server.printed.read_text().count("Starting it again") == 1
     run = run_deployment(f"preprocess/{IN_CATALOG}", timeout=0)  # it ends at once
     assert "needs the folder of its files" in Run(run.id).final_state().message
+
+
+@pytest.mark.server
+def test_requests_that_write_at_once_do_not_find_the_database_locked(server: Server) -> None:
+    def create_and_delete(number: int) -> set[int]:
+        created = server.http.post(f"{server.url}/api/flows/", json={"name": f"busy-{number}"}, timeout=120)
+        run = server.http.post(f"{server.url}/api/flow_runs/", json={"flow_id": created.json().get("id")}, timeout=120)
+        deleted = server.http.delete(f"{server.url}/api/flow_runs/{run.json().get('id')}", timeout=120)
+        return {created.status_code, run.status_code, deleted.status_code}
+
+    with ThreadPoolExecutor(8) as threads:
+        assert set().union(*threads.map(create_and_delete, range(24))) == {201, 204}
