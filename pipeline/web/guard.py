@@ -9,14 +9,10 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from starlette.datastructures import Headers, MutableHeaders
-from starlette.middleware.trustedhost import TrustedHostMiddleware
 from starlette.responses import PlainTextResponse
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
 HOST = "127.0.0.1"
-
-MOST_BYTES = 500_000_000
-"""The largest body of a request. A keyframe of 8K with 16 bits has 270 MB there."""
 
 TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
 """Linux lists each end of a connection here, with its owner."""
@@ -29,14 +25,14 @@ Address = Sequence[Any]
 """Host and port."""
 
 
-class Guard(TrustedHostMiddleware):
-    """Refuses requests of other web sites and other users, and too large ones.
+class Guard:
+    """Refuses requests of other web sites and other users, which Starlette's middleware does not.
 
-    The base class refuses pages that reach the server under a host name of their own.
+    A token in the address, as in Jupyter, would be visible to other users in the browser's command line.
     """
 
     def __init__(self, app: ASGIApp) -> None:
-        super().__init__(app, allowed_hosts=[HOST, "localhost"])
+        self._app = app
         self._allowed = deque[Any](maxlen=64)
         """The addresses of recent connections.
         Each connection has its own object, so one that takes over a port is checked anew."""
@@ -48,7 +44,7 @@ class Guard(TrustedHostMiddleware):
             await send(message)
 
         refusal = self._refusal(scope) if scope["type"] == "http" else None
-        respond = refusal or super().__call__
+        respond = refusal or self._app
         await respond(scope, receive, send_unframed)
 
     def _refusal(self, scope: Scope) -> PlainTextResponse | None:
@@ -60,10 +56,6 @@ class Guard(TrustedHostMiddleware):
             if not is_own_user(scope["client"], scope["server"]):
                 return PlainTextResponse("this page belongs to another user of this computer: start your own", 403)
             self._allowed.append(scope["client"])
-        if "transfer-encoding" in headers:
-            return PlainTextResponse("the request must say its length: send it with Content-Length", 411)
-        if int(headers.get("content-length", 0)) > MOST_BYTES:
-            return PlainTextResponse(f"the request has more than {MOST_BYTES // 10**6} MB: send a smaller file", 413)
         return None
 
 

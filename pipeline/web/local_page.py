@@ -11,6 +11,7 @@ import uvicorn
 from pydantic import ValidationError
 from starlette.applications import Starlette
 from starlette.middleware import Middleware
+from starlette.middleware.trustedhost import TrustedHostMiddleware
 from starlette.requests import Request
 from starlette.responses import PlainTextResponse, Response
 from starlette.routing import BaseRoute
@@ -20,12 +21,17 @@ from pipeline.web.guard import HOST, Guard
 
 PORT = 4210
 """If it is in use, another one is taken, unless --port names one."""
+MAX_BODY_BYTES = 500_000_000
+"""A keyframe of 8K with 16 bits has 270 MB in a request."""
 
 
 def guarded_application(routes: Sequence[BaseRoute], **options: Any) -> Starlette:
     """Returns an application that answers bad input with a sentence."""
     handlers: dict[Any, Any] = dict.fromkeys([InputError, ValidationError, OSError], _refusal)
-    return Starlette(routes=routes, middleware=[Middleware(Guard)], exception_handlers=handlers, **options)
+    middleware = [Middleware(Guard), Middleware(TrustedHostMiddleware, allowed_hosts=[HOST, "localhost"])]
+    return Starlette(
+        routes=routes, middleware=middleware, exception_handlers=handlers, max_body_size=MAX_BODY_BYTES, **options
+    )
 
 
 def reading_request() -> AbstractContextManager[None]:

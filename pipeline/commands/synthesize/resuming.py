@@ -4,15 +4,14 @@ The work folder beside the result holds the key of the run, the encoded segments
 A state is saved after its segment, and each file appears whole, so a kill at any moment loses one segment at most.
 """
 
-import fcntl
-import os
 import shutil
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from importlib.metadata import version
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import IO
+
+from filelock import FileLock, Timeout
 
 from pipeline.commands.synthesize.request import Request, Result
 from pipeline.errors import BadFootage, InputError, NobodyFound
@@ -172,8 +171,13 @@ def claiming(out: Path) -> Iterator[None]:
     if folder.is_symlink():
         raise InputError(f"{folder} is a link, but is needed for temporary files: remove it")
     folder.mkdir(exist_ok=True)
-    if not (lock := _open_locked(folder / LOCK)):
-        raise Busy(f"{out} is being written by another process: wait for it, or choose another --out")
+    lock = FileLock(folder / LOCK, blocking=False, fallback_to_soft=False)  # a soft lock would outlast a kill
+    try:
+        lock.acquire()
+    except (Timeout, FileNotFoundError):  # the other process may have just removed the folder
+        raise Busy(f"{out} is being written by another process: wait for it, or choose another --out") from None
+    except OSError:  # some network drives have no locks
+        pass
     _claimed.add(folder)
     try:
         yield
@@ -181,25 +185,9 @@ def claiming(out: Path) -> Iterator[None]:
         _claimed.remove(folder)
         if [*folder.iterdir()] == [folder / LOCK]:
             (folder / LOCK).unlink()
-        lock.close()  # NFS keeps open files
+        lock.release()  # NFS keeps open files
         with suppress(OSError):  # it holds work, or the lock of another process
             folder.rmdir()
-
-
-def _open_locked(file: Path) -> IO[str] | None:
-    """Returns None if another process has the lock, or has just removed it."""
-    try:
-        lock = file.open("a")
-    except FileNotFoundError:
-        return None
-    try:
-        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        is_ours = os.fstat(lock.fileno()).st_nlink > 0
-    except OSError as error:
-        is_ours = not isinstance(error, BlockingIOError)  # some network drives have no locks
-    if not is_ours:
-        lock.close()
-    return lock if is_ours else None
 
 
 def _has_progress(work: WorkFolder) -> bool:

@@ -36,6 +36,21 @@ def test_another_user_is_refused(serve):
     )
 
 
+def test_only_local_host_names_and_small_bodies_are_accepted(serve, monkeypatch):
+    async def echo(request):
+        with local_page.reading_request():
+            return PlainTextResponse(await request.body())
+
+    monkeypatch.setattr(local_page, "MAX_BODY_BYTES", 3)
+    address = serve(local_page.guarded_application([Route("/", echo, methods=["POST"])]))
+    with httpx.Client(base_url=address, trust_env=False) as client:
+        tunnel = {"host": "localhost:9000", "origin": "http://localhost:9000"}
+        assert client.post("/", content=b"abc", headers=tunnel).text == "abc"
+        assert client.post("/", content=b"abc", headers={"host": "other.example"}).status_code == 400
+        assert client.post("/", content=b"abcd").status_code == 413
+        assert "Too Large" in client.post("/", content=iter([b"ab", b"cd"])).text
+
+
 @pytest.mark.parametrize("reset", [False, True])
 def test_a_closed_connection_does_not_count_as_one_of_root(reset):
     with socket.create_server((guard.HOST, 0)) as listener, socket.create_connection(listener.getsockname()) as client:

@@ -20,7 +20,6 @@ from pipeline.io import manifest
 from pipeline.io.images.pixels import encode_png
 from pipeline.params.file import load
 from pipeline.vision import visualize
-from pipeline.web import guard
 from tests.conftest import IN_PROCESS, change_params
 from tests.support import hdr_video
 from tests.support.edit_results import result
@@ -114,14 +113,11 @@ def test_the_last_mask_of_a_still_thing_stays_although_each_shot_has_a_copy(clie
     assert [*contents(STAMP)] == [STAMP / "frame_0001.png"]
 
 
-def test_bad_requests_get_a_sentence(client, monkeypatch):
+def test_bad_requests_get_a_sentence(client):
     for body in (b"{", b"[]", b"\xff", b"3"):
         answer = client.post("/changes/stroke", content=body)
         assert answer.status_code == 400 and answer.text.startswith("the request is malformed: reload the page")
     assert change(client, "stroke", **STROKE | {"width": -1}).text == "Input should be greater than 0 (width)"
-    assert client.post("/changes/stroke", content=iter([b"{}"])).status_code == 411
-    monkeypatch.setattr(guard, "MOST_BYTES", 10)
-    assert change(client, "stroke", **STROKE).status_code == 413
     assert not contents(paths.keyframes("shot"))
 
 
