@@ -10,7 +10,7 @@ import signal
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from functools import cache, partial
 from itertools import pairwise
 from typing import TYPE_CHECKING
@@ -88,32 +88,40 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
     """Runs a stage that is used. Under DVC, one that fails gets its earlier output back."""
     problem = ""
     try:
-        with (
-            outputs.clean_up_on_signals(),
-            _ending_together(),
-            _registered(target.dataset),
-            stage_locks.using_workspace() if stage_locks.DVC_TMP.parent.is_dir() else nullcontext(),
-            _locking_files(target) if is_under_dvc else nullcontext(),
-        ):
-            _prepare_older_results(target, is_under_dvc=is_under_dvc)
-            if _is_kept_without_footage(target, is_under_dvc=is_under_dvc):
+        with outputs.clean_up_on_signals(), _ending_together(), _holding_locks(target, is_under_dvc=is_under_dvc):
+            if _update_output(target, abandoned, is_under_dvc=is_under_dvc):
                 return 0
-            subprocesses.terminate_when(abandoned)
-            if not _run_in_flow(target).failed:
-                return 0
-            torchrun.report_failure(Store(paths.store()).temporary, f"{target} has failed")
     except InputError as error:
         problem = str(error)
     except (KeyboardInterrupt, SystemExit):
         restore = f"; `dvc checkout {_dvc_name(target)}` brings the earlier output back" if is_under_dvc else ""
         log.write(logging.INFO, f"{target}: interrupted; finished work is kept{restore}", "stderr")
         raise
-    if is_under_dvc and _restore_output(target) and problem and forecast(target).is_kept:
+    is_restored = is_under_dvc and _restore_output(target)
+    if is_restored and problem and forecast(target).is_kept:
         log.warn(f"{target} keeps its output, which cannot be checked here: {one_line(problem)}")
         return 0
     if problem:
         log.error(problem)
     return 1
+
+
+def _update_output(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: bool) -> bool:
+    """Computes the output, or keeps it if its footage is absent. Returns False if any clip failed."""
+    with allocator.fast_imports():
+        from pipeline.engine import versions
+
+    all_params = load(paths.PARAMS)
+    versions.require_updated(all_params, [target.dataset])
+    if is_under_dvc and STAGES[target.stage].per == "sequence" and all_params.entry(target.dataset).clips.keep_older:
+        _restore_output(target)  # DVC has removed the clips of an older release, which the stage needs to reuse them
+    if _is_kept_without_footage(target, is_under_dvc=is_under_dvc):
+        return True
+    subprocesses.terminate_when(abandoned)
+    summary = _run_in_flow(target)
+    if summary.failed:
+        torchrun.report_failure(Store(paths.store()).temporary, f"{target} has failed")
+    return not summary.failed
 
 
 def _finish(target: Target) -> None:
@@ -125,6 +133,17 @@ def _finish(target: Target) -> None:
         main_scores.restore(target.dataset, finished=target.stage)
         # DVC records the hashes next. After `-s` or `--downstream`, no scan has updated them.
         file_hashes.write(target.dataset, load(paths.PARAMS).entry(target.dataset))
+
+
+@contextmanager
+def _holding_locks(target: Target, *, is_under_dvc: bool) -> Iterator[None]:
+    """Keeps deployments and synced runs waiting. Under DVC, it also locks the files of the stage."""
+    with _registered(target.dataset), ExitStack() as locks:
+        if stage_locks.DVC_TMP.parent.is_dir():
+            locks.enter_context(stage_locks.using_workspace())
+        if is_under_dvc:
+            locks.enter_context(_locking_files(target))
+        yield
 
 
 @contextmanager
@@ -190,16 +209,6 @@ def run_and_report(target: Target, observer: "Observer", *, is_checked: bool = F
         if summary.failed:
             log.error(summary.errors())
     return summary
-
-
-def _prepare_older_results(target: Target, *, is_under_dvc: bool) -> None:
-    """Refuses a project that is not updated. Takes back older clips, since only they tell what they were cut from."""
-    with allocator.fast_imports():
-        from pipeline.engine import versions
-
-    versions.require_updated(all_params := load(paths.PARAMS), [target.dataset])
-    if is_under_dvc and STAGES[target.stage].per == "sequence" and all_params.entry(target.dataset).clips.keep_older:
-        _restore_output(target)
 
 
 def _is_kept_without_footage(target: Target, *, is_under_dvc: bool) -> bool:

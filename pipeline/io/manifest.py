@@ -58,7 +58,7 @@ def read_unfiltered(folder: Path) -> list[Row]:
 
 
 def read_table(path: Path) -> list[Row]:
-    """Reads a table with the column `clip`. The columns in NUMBERS are converted to int."""
+    """Reads a table with the column `clip`. The INTEGER_COLUMNS are converted to int."""
     with as_input_error(f"{path}: is damaged; run the stage again"), path.open(newline="", encoding="utf-8") as file:
         return [_parse_row(row) for row in csv.DictReader(file, strict=True)]
 

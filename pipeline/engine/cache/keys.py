@@ -4,12 +4,13 @@ These are its inputs, settings and weights, and the version of the stage, which 
 A backend adds its own version, or the content of its file if it is the user's. Edited code adds its hash.
 
 A stage or backend can declare that the device and the thread count enter its key. Both are machine settings, so a
-result that was computed with other values is still reused, and an unfinished training run resumes.
+result that was computed with other values is still reused, and an unfinished training run resumes. A result from
+`dvc pull` has only its key, not these values, so `_keys_on_any_machine` lists all keys that it can have.
 """
 
 from collections.abc import Iterable, Iterator
 from functools import cached_property
-from itertools import chain, product
+from itertools import product
 from math import inf
 from typing import Any, NamedTuple
 
@@ -108,15 +109,20 @@ class StageKeys:
 
         Of several stored results, the one in use stays: later stages have been computed from it.
         """
-        candidates = [*self._accepted_fields(inputs, self.versions[-1])]
-        other_machines = chain.from_iterable(map(self._keys_on_other_machines, candidates))
         stored = []
-        for key in chain(map(key_of, candidates), (key for key in other_machines if key in self._stored)):
+        for key in self._candidate_keys(inputs):
             if self.store.has(key, self.stage.files):
                 if key in self.in_use:
                     return key
                 stored.append(key)
-        return stored[0] if stored else key_of(candidates[-1])
+        return stored[0] if stored else key_of(self.key_fields(inputs))
+
+    def _candidate_keys(self, inputs: Inputs) -> Iterator[str]:
+        """Yields the keys of this machine, and then those of other machines that are in the store."""
+        accepted = [*self._accepted_fields(inputs, self.versions[-1])]
+        yield from map(key_of, accepted)
+        for fields in accepted:
+            yield from (key for key in self._keys_on_any_machine(fields) if key in self._stored)
 
     def version_in_use(self, inputs: Inputs) -> CodeVersion | None:
         """Returns the version that has made the output, if it was made from these inputs and the present settings."""
@@ -133,14 +139,14 @@ class StageKeys:
         """Yields all keys that the result may have, beginning with that of a new one."""
         for fields in reversed([*self._accepted_fields(inputs, version)]):
             yield key_of(fields)
-            yield from self._keys_on_other_machines(fields)
+            yield from self._keys_on_any_machine(fields)
 
     def _version_fields(self, version: CodeVersion) -> dict[str, Any]:
         backend = {"backend_version": version.backend} if version.backend > 1 else {}
         return version_in_key(self.stage.name, self.backend, version.stage) | backend
 
-    def _keys_on_other_machines(self, fields: dict[str, Any]) -> Iterator[str]:
-        """Tries all devices and numbers of threads: a result from `dvc pull` does not say which have made it."""
+    def _keys_on_any_machine(self, fields: dict[str, Any]) -> Iterator[str]:
+        """Yields the key for each device and thread count, or nothing if these are not among the fields."""
         if "device" not in fields:
             return
         threads = range(1, MOST_THREADS + 1) if self._uses_threads else [1]

@@ -256,25 +256,35 @@ def _make_sequence(
     """Returns the sequence of one folder, and the files that are left out for lack of a frame or a label image."""
     # Without subfolders, the sequence is named after the folder of images.
     name = sequence_name(folder if folder != "." else PurePosixPath(source.frames).name or Path(source.path).name)
-    order, pages = sort_by_number(images), list[int]()
-    label_of = pairing.partners(order, labels, use_numbers=source.use_numbers, suffix=source.label_suffix)
-    problem = _pairing_problem(source, folder, order, sort_by_number(labels), label_of)
+    images = sort_by_number(images)
+    label_of = pairing.partners(images, labels, use_numbers=source.use_numbers, suffix=source.label_suffix)
+    problem = _pairing_problem(source, folder, images, sort_by_number(labels), label_of)
     unpaired = sorted({*labels} - {*label_of.values()})
     if label_of and source.labels_cover == "all" and not problem:
-        unpaired += [image for image in order if image not in label_of]
-        order = [image for image in order if image in label_of]
-    if not (labels or source.masks or source.shapes):  # a label image belongs to a whole file
-        order, pages = image_files.expand_pages(source.path, order)
-    after_gaps = [ceil(t / source.take_every) for t in frames_after_gaps(order)] if source.use_numbers else []
-    order, pages = order[:: source.take_every], pages[:: source.take_every]
-    label = {t: label_of[image] for t, image in enumerate(order) if image in label_of}
-    after_gaps = [t for t in after_gaps if t < len(order)]
-    parameters = parameters | image_files.parameters(order, after_gaps)
+        unpaired += [image for image in images if image not in label_of]
+        images = [image for image in images if image in label_of]
+
+    files, frame_parameters = _select_frames(source, images, has_labels=bool(labels or source.masks or source.shapes))
+    label = {t: label_of[file] for t, file in enumerate(files) if file in label_of}
     truth = {"label": label, "instance": label} if params.has_objects(source) else {"label": label}
-    if pages:
-        parameters["pages"] = pages
-    sequence = SourceSequence(name, source.kind, tuple(order), parameters, truth, problem, listed_as=folder)
+    parameters = parameters | frame_parameters
+    sequence = SourceSequence(name, source.kind, tuple(files), parameters, truth, problem, listed_as=folder)
     return sequence, [] if problem else unpaired
+
+
+def _select_frames(
+    source: params.Frames, images: list[str], *, has_labels: bool
+) -> tuple[list[str], SequenceParameters]:
+    """Returns the file of each frame that `take_every` keeps, and the parameters `shots` and `pages`, if any."""
+    # A label image belongs to a whole file, so only files without labels are split into pages.
+    all_files, pages = (images, []) if has_labels else image_files.expand_pages(source.path, images)
+    step = source.take_every
+    files = all_files[::step]
+    after_gaps = [ceil(t / step) for t in frames_after_gaps(all_files)] if source.use_numbers else []
+    parameters = image_files.parameters(files, [t for t in after_gaps if t < len(files)])
+    if pages:
+        parameters["pages"] = pages[::step]
+    return files, parameters
 
 
 def _pairing_problem(
