@@ -132,9 +132,10 @@ class Recorder:
             self._unwritten.clear()
 
     def _add_to_lock_file(self, file: Path, stages: list[Any]) -> None:
-        """Changes a copy, because a kill would leave the file half written.
+        """Changes a copy, because a kill would leave the file half written. Git ignores its folder.
 
-        Parsing and formatting all entries is slow, so DVC formats only the new ones, which are merged as text.
+        DVC formats only the new entries, which are merged as text: with ten datasets, its `dump_stages` takes 2.5 s
+        for the whole file after each stage, which doubles the time of a small run.
         """
         copy = DVC_TMP / "dvc.lock"
         copy.unlink(missing_ok=True)

@@ -166,7 +166,7 @@ def _download(project: Any, dataset: str, out: Path) -> None:
 
 
 def _replace_link(path: Path) -> None:
-    """Replaces a link by a copy. DVC makes links if it fetches from a local cache."""
+    """Replaces a link into a local DVC cache by a copy. `outputs.replacing` would write to the link's target."""
     if path.is_symlink() or path.stat().st_nlink > 1:
         copy = shutil.copyfile(path, path.with_name(f"{path.name}.copy"))
         copy.replace(path)

@@ -48,7 +48,10 @@ def variables() -> dict[str, str]:
 
 
 def _lock(file: IO[str], kind: int) -> bool:
-    """Returns False if another process has the lock. Some network drives have no locks."""
+    """Returns False if another process has the lock. Some network drives have no locks.
+
+    `filelock` has no shared lock on a plain file, so one client would take another for the server.
+    """
     try:
         fcntl.flock(file, kind | fcntl.LOCK_NB)
     except OSError as error:

@@ -106,7 +106,7 @@ def holding_gpus(machine: params.Machine) -> Iterator[None]:
     parent = GPU_LOCKS if os.access(GPU_LOCKS, os.W_OK) else Path(tempfile.gettempdir())
     with ExitStack() as locks:
         for gpu in sorted({gpu for index in range(machine.devices) if (gpu := visible_gpu(index, machine))}):
-            # The lock is on a folder, which other users can open although they may not write to it.
+            # Other users can open a folder although they may not write to it. `filelock` locks only files.
             folder = parent / f"vid2vid-gpu-{quote(gpu, safe='')}.lock"
             with suppress(FileExistsError):
                 folder.mkdir()

@@ -50,7 +50,10 @@ def without_credentials(text: str) -> str:
 
 
 def with_retries(transfer: Callable[[], T]) -> T:
-    """Calls `transfer`, and again after a network failure. Converts any InputError to a SyncError."""
+    """Calls `transfer`, and again after a network failure. Converts any InputError to a SyncError.
+
+    A library such as `tenacity` would need NETWORK_FAILURE, too: git's exit status does not tell the cause.
+    """
     delays = list(RETRY_DELAYS)
     while True:
         try:
@@ -88,7 +91,10 @@ def run_unattended(command: Sequence[str], problem: str, /, **variables: str) ->
 
 
 def _wait_unless_stalled(process: subprocess.Popen[bytes], problem: str) -> tuple[bytes, bytes]:
-    """Returns stdout and stderr. There is no limit on the total time, because a large transfer takes hours."""
+    """Returns stdout and stderr. There is no limit on the total time, because a large transfer takes hours.
+
+    Git's `http.lowSpeedTime` would cover neither ssh nor DVC.
+    """
     before = 0.0
     while True:
         with suppress(subprocess.TimeoutExpired):

@@ -188,7 +188,7 @@ class Store:
     def locked(self, name: str, wait_seconds: float = WAIT_SECONDS, *, shared: bool = False) -> Iterator[None]:
         """Keeps other processes from locking the same name, except if all locks are shared.
 
-        Raises InUse after a while.
+        Raises InUse after a while. The shared lock of `filelock` needs SQLite, which is unsafe on NFS.
         """
         path = self.root / "locks" / ("use" if name == ALL_RESULTS else key_of({"lock": name})[:16])
         try:

@@ -90,6 +90,10 @@ def read_constant(module: str, name: str, default: T) -> T:
 
 
 def imported_modules(module: str) -> frozenset[str]:
+    """Returns the modules that a module imports, and those that define the `params.X` that it uses.
+
+    `grimp` does not see these attributes, so an edited setting would count in all stages or in none.
+    """
     names, settings = set[str](), set[str]()
     for node in ast.walk(syntax_tree(module)):
         if isinstance(node, ast.Import):

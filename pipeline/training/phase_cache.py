@@ -241,7 +241,7 @@ def _state_folders(folder: Path) -> list[Path]:
 
 
 def link_folder(source: Path, destination: Path) -> None:
-    """Copies a folder by hard links. The destination appears whole or not at all."""
+    """Copies a folder by hard links. Unlike `outputs.replacing`, it keeps an existing one, which may be in use."""
     with TemporaryDirectory(prefix=".", dir=destination.parent) as temporary:
         new = Path(temporary) / "new"
         for file in filter(Path.is_file, source.rglob("*")):

@@ -81,6 +81,7 @@ class ResultFolder:
 
 @contextmanager
 def _locking(folder: Path) -> Iterator[None]:
+    """Locks the folder itself, because `filelock` would leave a file among the results."""
     descriptor = os.open(folder, os.O_RDONLY)
     try:
         with suppress(OSError):  # some network drives have no locks
