@@ -10,6 +10,7 @@ from typing import Any
 from unittest import mock
 
 import numpy as np
+import timm
 import torch
 
 from benchmarks.training_step import training_step
@@ -35,7 +36,6 @@ from pipeline.preprocessing.segmenter import gradient_training, outlines
 from pipeline.preprocessing.segmenter.network import FineSegmenter, Segmenter
 from pipeline.training import networks, setup
 from pipeline.training.devices import Devices
-from pipeline.weights.networks import resnet50
 from tests.fake_gpu import FakeGpu
 
 PAPER = "cityscapes", "cityscapes-fast", "apolloscape", "faceforensics", "dance"
@@ -169,7 +169,8 @@ def _synthesize(entry: params.Entry) -> None:
 
 def _score(entry: params.Entry) -> None:
     """Computes the features of ResNet-50, and those of the video FID."""
-    with mock.patch.object(perceptual_distance, "resnet50", lambda device: resnet50.ResNet50().to(device).eval()):
+    untrained = timm.create_model("resnet50", features_only=True).eval()
+    with mock.patch.object(perceptual_distance, "resnet50", untrained.to):
         perceptual_distance.FrameFeatures("cuda").window_features(_frames(entry, 2))
     if p := entry.evaluate.video_network:
         with mock.patch.multiple(video_fid, **WITHOUT_FILE):

@@ -14,7 +14,7 @@ from torch.nn import functional as F
 
 from models.perceptual import IMAGENET_DEVIATION, IMAGENET_MEAN
 from pipeline.evaluation.video_fid import relative_frechet_distance
-from pipeline.weights.networks.resnet50 import resnet50
+from pipeline.weights.networks.imagenet import resnet50
 
 LAYERS = 5
 

@@ -16,7 +16,7 @@ from pipeline.evaluation.video_fid import relative_frechet_distance
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.params.metrics import BY_KEY, FROZEN, REAL
 from pipeline.weights import load_once, path_of
-from pipeline.weights.networks.dinov2 import NUM_LAYERS, PATCH, DinoV2, dinov2_small
+from pipeline.weights.networks.dinov2 import NUM_LAYERS, PATCH, DinoV2
 
 METRIC = BY_KEY["dino_frechet"]
 
@@ -45,4 +45,4 @@ def patch_features(rgb: Picture, device: str) -> Float32[np.ndarray, "patches fe
 
 
 def _load(_file: Path, device: str) -> DinoV2:
-    return dinov2_small().to(device)
+    return DinoV2().to(device)

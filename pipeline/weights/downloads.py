@@ -1,13 +1,14 @@
 """Downloads files from the Hugging Face hub and from other addresses. wheels.py takes files out of Python packages."""
 
 import fcntl
-import socket
-import sys
+import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from http.client import HTTPException
-from importlib import import_module
 from pathlib import Path
+from urllib.request import Request, urlopen
+
+from tqdm import tqdm
 
 from pipeline.errors import InputError, as_input_error, one_line
 from pipeline.runtime.hashing import file_sha256
@@ -31,25 +32,13 @@ def from_hub(url: str, sha256: str) -> Path:
     return Path(cached).resolve()
 
 
-def bytes_from_hub(url: str) -> int:
-    """Returns the bytes that a running `from_hub` has written so far."""
-    from huggingface_hub.constants import HF_HUB_CACHE
-
-    owner, model, _ = url.removeprefix(SITE).split("/", 2)
-    with suppress(FileNotFoundError):  # it has just finished
-        return sum(
-            file.stat().st_size for file in Path(HF_HUB_CACHE).glob(f"models--{owner}--{model}/blobs/*.incomplete")
-        )
-    return 0
-
-
 def from_address(url: str, file: Path) -> None:
-    # Importing torch takes seconds.
-    # It is imported by name, because stages that only read weights do not compute with torch.
-    torch_hub = import_module("torch.hub")
-    socket.setdefaulttimeout(TIMEOUT_SECONDS)
+    """Downloads with urllib, because torch.hub has no timeout, and takes seconds to import."""
     try:
-        torch_hub.download_url_to_file(url, str(file), progress=sys.stderr.isatty())
+        with urlopen(Request(url, headers={"User-Agent": "vid2vid"}), timeout=TIMEOUT_SECONDS) as response:
+            size = int(response.headers.get("Content-Length", 0))
+            with file.open("wb") as saved, tqdm.wrapattr(saved, "write", size, disable=None) as with_progress:
+                shutil.copyfileobj(response, with_progress)
     except (OSError, HTTPException) as error:
         raise InputError(f"{url}: {one_line(error)}") from None
 

@@ -13,12 +13,11 @@ from typing import Any
 import numpy as np
 import torch
 from jaxtyping import Bool, Float, UInt8
-from safetensors.torch import load_file
 from torch import Tensor
 from torch.nn import functional as F
 
-from pipeline import weights
 from pipeline.preprocessing.segmenter.network import normalise_frames
+from pipeline.weights.networks.libraries import from_transformers
 
 DETR_SIDE = 480
 """The shorter side of the frames that DETR sees."""
@@ -73,7 +72,7 @@ class OutlineFinder:
         sam.prompt_encoder_config.image_size = SAM_SIDE
         sam.vision_config.backbone_feature_sizes = [[SAM_SIDE // stride] * 2 for stride in (4, 8, 16)]
         self.detr = load_detr(device)
-        self.sam = _load_pretrained(Sam2Model, sam, "sam2.1-hiera-tiny", device)
+        self.sam = from_transformers(Sam2Model, sam, "sam2.1-hiera-tiny", device)
 
     @torch.inference_mode()
     def __call__(self, rgb: UInt8[np.ndarray, "h w 3"], size: Sequence[int]) -> Outlines:
@@ -115,20 +114,7 @@ def load_detr(device: str) -> Any:
     from transformers import DetrConfig, DetrForObjectDetection  # takes seconds
 
     config = DetrConfig(num_labels=len(class_names()), use_pretrained_backbone=False)
-    return _load_pretrained(DetrForObjectDetection, config, "detr-resnet-50", device)
-
-
-def _load_pretrained(network: Any, config: Any, name: str, device: str) -> Any:
-    """Builds a network with its trained weights.
-
-    `network` is a class of transformers, and `name` that of its weights.
-    """
-    from transformers import logging
-
-    logging.set_verbosity_error()
-    logging.disable_progress_bar()
-    state_dict = load_file(weights.path_of(name))
-    return network.from_pretrained(None, config=config, state_dict=state_dict, use_kernels=False).to(device).eval()
+    return from_transformers(DetrForObjectDetection, config, "detr-resnet-50", device)
 
 
 def _resize(image: Float[Tensor, "1 3 h w"], size: list[int]) -> Float[Tensor, "1 3 height width"]:

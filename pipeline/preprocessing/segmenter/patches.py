@@ -51,7 +51,7 @@ NOTHING_TO_LEARN = (
 class PatchFeatures(nn.Module):
     def __init__(self) -> None:
         super().__init__()
-        self.network = dinov2.dinov2_small()
+        self.network = dinov2.DinoV2()
 
     def forward(self, image: Float[Tensor, "b 3 h w"]) -> dict[str, Float[Tensor, "b c rows columns"]]:
         """Returns the features of each patch under `out`. `image` is normalised as for ImageNet."""

@@ -11,14 +11,12 @@ from safetensors.torch import load_file
 from pipeline import weights
 from pipeline.io.video import Video
 from tests.support.scene import RED, wall
-from vid2vid_apps.shared.sam2 import layers
+from vid2vid_apps.shared.sam2 import int8
 from vid2vid_apps.shared.sam2.model import MEAN, STD
 from vid2vid_apps.shared.shots import LOST, Shot
 from vid2vid_apps.shared.tracking import memory_bank
 from vid2vid_apps.shared.tracking.mask_track import MaskTrack
 from vid2vid_apps.shared.tracking.selector import Selector
-
-pytestmark = pytest.mark.slow
 
 pytestmark = pytest.mark.slow
 
@@ -66,14 +64,15 @@ def own(frames: Sequence[np.ndarray], mask: np.ndarray) -> Iterator[np.ndarray]:
         yield prediction.logits
 
 
-def test_the_network_computes_the_same_as_transformers(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(layers, "HAS_INT8", False)
+def test_the_memory_bank_computes_the_same_as_a_session_of_transformers(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(int8, "HAS_INT8", False)
+    monkeypatch.setattr(memory_bank, "_load", memory_bank._load.__wrapped__)  # not the cached network
     frames, masks = zip(*(ball_at(x, memory_bank.SIDE) for x in (100, 120, 140)), strict=True)
     for actual, expected in zip(own(frames, masks[0]), published(frames, masks[0]), strict=True):
         assert np.abs(actual - expected).max() < 0.3  # transformers keeps memories as bfloat16
 
 
-@pytest.mark.skipif(not layers.HAS_INT8, reason="this processor computes in float32")
+@pytest.mark.skipif(not int8.HAS_INT8, reason="this processor computes in float32")
 def test_8_bits_follow_a_real_face_as_the_published_network_does() -> None:
     video = Video(weights.path_of("demo-face"))
     frames = [

@@ -10,7 +10,6 @@ from pipeline import params, weights
 from pipeline.errors import InputError, one_line
 from pipeline.runtime import determinism, gpu_checks
 from pipeline.vision.masks import Mask
-from pipeline.weights import downloads
 from vid2vid_apps.edit.page.drawing import Point
 from vid2vid_apps.edit.page.footage import CachedFootage
 from vid2vid_apps.shared.tracking.mask_track import WEIGHTS
@@ -50,14 +49,12 @@ class ClickSelection:
         if self._loading.is_alive() and weights.table()[WEIGHTS].file.is_file():
             self._loading.join()
 
-    def activity(self) -> tuple[str, float | None] | None:
-        """Returns what is being done, and its progress."""
+    def activity(self) -> str | None:
+        """Returns what is being done."""
         if not self._loading.is_alive():
             return None
         entry = weights.table()[WEIGHTS]
-        if entry.file.is_file():
-            return "Loading SAM 2", None
-        return f"Fetching SAM 2, {entry.size}", downloads.bytes_from_hub(entry.url) / int(entry.bytes)
+        return "Loading SAM 2" if entry.file.is_file() else f"Fetching SAM 2, {entry.size}"
 
     def prepare(self, t: int) -> None:
         """Lets SAM 2 look at frame t, unless another frame has been asked for in the meantime."""

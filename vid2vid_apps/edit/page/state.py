@@ -34,7 +34,7 @@ def describe(preview: EditPreview, selection: ClickSelection, run: PipelineRun |
         job.title: {"progress": job.progress, "left": _time_left(job)} for job in preview.jobs if job.is_running
     }
     if loading := selection.activity():
-        activities[loading[0]] = {"progress": loading[1], "left": ""}
+        activities[loading] = {"progress": None, "left": ""}
     return {
         "revision": revision,
         "unfinished": _ranges(preview.unfinished),

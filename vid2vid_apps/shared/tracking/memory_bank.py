@@ -8,7 +8,6 @@ import cv2
 import numpy as np
 import torch
 from jaxtyping import Bool, Float
-from safetensors.torch import load_file
 from torch import Tensor
 from torch.nn import functional as F
 
@@ -33,7 +32,7 @@ def load(device: str = "cpu") -> Sam2:
 
 @weights.cached_network
 def _load(device: str) -> Sam2:
-    return Sam2.from_checkpoint(load_file(weights.path_of(WEIGHTS)), device)
+    return Sam2(WEIGHTS, SIDE, device)
 
 
 @dataclass(frozen=True)
@@ -67,7 +66,7 @@ class MemoryBank:
     def predict(self, crop: Picture) -> Prediction:
         features = self._model.encode_image(resized_by_side(crop, SIDE, SIDE))
         candidates = self._model.track(features, [self._marked, *self._recent], [self._marked_pointer, *self._pointers])
-        best = 1 + int(candidates.iou[1:].argmax())  # mask 0 is for prompts that allow only one answer
+        best = int(candidates.iou.argmax())
         logits = candidates.logits[best].contiguous().cpu().numpy()
         return Prediction(
             logits, candidates.object_score, float(candidates.iou[best]), features, candidates.object_pointers[best]

@@ -67,7 +67,7 @@ class Selector:
         if mask[pixel] > 127:
             part = self._part_at(mask > 127, pixel)
             return _without_crumbs(mask * ~part, _piece_at(mask > 127, pixel))
-        rows, columns = self._features.coarse.shape[:2]
+        rows, columns = self._features.coarse.shape[2:]
         logits = MASK_LOGIT * (resized_by_side(mask, 4 * columns, 4 * rows) / np.float32(127.5) - 1)
         prompt = torch.from_numpy(logits).to(self._model.device)
         candidate = self._matte(self._segment((self._click(*deepest_point(mask)), self._click(x, y)), prompt))
@@ -97,7 +97,7 @@ class Selector:
         """
         candidates = self._model.segment(self._features, [self._click(pixel[1], pixel[0])])
         small = resized_by_side(inside.astype(np.uint8), *candidates.logits.shape[:0:-1]) > 0
-        for n in 1 + candidates.iou[1:].cpu().numpy().argsort()[::-1]:
+        for n in candidates.iou.cpu().numpy().argsort()[::-1]:
             if (candidates.logits[n].cpu().numpy()[small] > 0).sum() < LARGEST_PART * small.sum():
                 return _piece_at(self._matte(candidates.logits[n]) > 127, pixel)
         return _piece_at(inside, pixel)
@@ -110,14 +110,14 @@ class Selector:
 
     def _segment(self, clicks: tuple[Click, ...], before: Tensor | None) -> Float[Tensor, "h w"]:
         """Corrects the mask `before`. Without one, returns the largest plausible candidate."""
-        candidates = self._model.segment(self._features, clicks, before)
+        candidates = self._model.segment(self._features, clicks, before, multimask=before is None)
         if before is not None:
             return candidates.logits[0]
-        quality = candidates.iou[1:].cpu().numpy()
-        pixels = (candidates.logits[1:] > 0).cpu().numpy()
+        quality = candidates.iou.cpu().numpy()
+        pixels = (candidates.logits > 0).cpu().numpy()
         is_whole = (quality >= PLAUSIBLE * quality.max()) & np.array([*map(_is_one_piece, pixels)])
         is_whole[quality.argmax()] = True
-        return candidates.logits[1 + int((pixels.sum(axis=(1, 2)) * is_whole).argmax())]
+        return candidates.logits[int((pixels.sum(axis=(1, 2)) * is_whole).argmax())]
 
 
 def _nearest_pixel(mask: Mask, x: float, y: float) -> tuple[int, int]:

@@ -92,3 +92,12 @@ def test_read_only_frames_give_no_warning():
             assert normalise_frames(rgb, "cpu").abs().max() < 0.4
     finally:
         torch.set_warn_always(False)
+
+
+def test_a_checkpoint_loads_whatever_names_its_frozen_weights_have():
+    saved, loaded = (
+        Segmenter.untrained("efficientnet_lite0", palettes.load("camvid"), 1.0, "cpu", HUB_EFFICIENTNET).network
+        for _ in range(2)
+    )
+    loaded.load_state_dict({name.replace("blocks", "other"): weight for name, weight in saved.state_dict().items()})
+    torch.testing.assert_close(loaded.state_dict(), saved.state_dict())

@@ -11,7 +11,7 @@ from pipeline.errors import InputError
 from pipeline.params.preprocessing import HUB_EFFICIENTNET
 from pipeline.params.training import HUB_MOBILENET
 from pipeline.weights.networks import imagenet
-from pipeline.weights.networks.inverted_residuals import centred
+from pipeline.weights.networks.imagenet import centred
 
 CAT = 285
 """The class `Egyptian cat` of ImageNet."""
