@@ -21,7 +21,7 @@ Place = tuple[int, int] | None
 def red_is_the_thing(monkeypatch: pytest.MonkeyPatch) -> None:
     def predict(_: memory_bank.MemoryBank, window: np.ndarray) -> memory_bank.Prediction:
         is_red = window[..., 0] > 127
-        features = ImageFeatures(torch.zeros(1, 1, 32), torch.zeros(1, 1, 64), torch.zeros(1, 1, 256))
+        features = ImageFeatures(*(torch.zeros(1, channels, 1, 1) for channels in (32, 64, 256)))
         return memory_bank.Prediction(
             np.where(is_red, 5.0, -5.0), 5.0 if is_red.any() else -5.0, 0.9, features, torch.zeros(256)
         )

@@ -10,6 +10,8 @@ import torchvision
 from torchvision.models import segmentation
 
 from pipeline.errors import InputError
+from pipeline.io import palettes
+from pipeline.params.preprocessing import HUB_EFFICIENTNET
 from pipeline.preprocessing.segmenter.deeplabv3 import load_initial_weights
 from pipeline.preprocessing.segmenter.network import Segmenter, normalise_frames
 from tests.support.labelled_bands import PALETTE
