@@ -1,4 +1,7 @@
-"""Linear layers that compute with 8-bit integers on a CPU, which takes half the time."""
+"""Linear layers that compute with 8-bit integers on a CPU, which takes half the time.
+
+torch.ao's quantize_dynamic is not used, because it rounds in another way, which would change the masks of stored edits.
+"""
 
 import platform
 import re

@@ -77,6 +77,7 @@ class Sam2:
         Both sequences start with the prompted frame, which counts as the oldest, and go on from the latest.
         """
         network, coarse = self.network, features.coarse
+        # The position encodings of the memories. Each pointer is split into four tokens.
         in_space = _tokens(network.memory_encoder.position_encoding(memories[0].shape, coarse.device, coarse.dtype))
         in_time = network.memory_temporal_positional_encoding[[-1, *range(len(memories) - 1)]]
         ages = [len(pointers), *range(1, len(pointers))]

@@ -82,8 +82,9 @@ class Selector:
         It may be empty.
         """
         pixel = _nearest_pixel(mask, x, y)
-        candidates = self._model.segment(self._features, [self._click(x, y)])
-        parts = (np.minimum(mask, _without_holes(self._matte(logits))) for logits in candidates.logits)
+        clicks = [self._click(x, y)]
+        candidates = [self._model.segment(self._features, clicks, multimask=many).logits for many in (False, True)]
+        parts = (np.minimum(mask, _without_holes(self._matte(logits))) for logits in torch.cat(candidates))
         pieces = (part * _piece_at(part > 127, pixel) for part in parts)
         small_enough = (
             piece for piece in pieces if np.count_nonzero(piece > 127) < LARGEST_PART * np.count_nonzero(mask > 127)
