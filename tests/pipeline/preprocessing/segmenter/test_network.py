@@ -10,6 +10,8 @@ import torchvision
 from torchvision.models import segmentation
 
 from pipeline.errors import InputError
+from pipeline.io import palettes
+from pipeline.params.preprocessing import HUB_EFFICIENTNET
 from pipeline.preprocessing.segmenter.deeplabv3 import load_initial_weights
 from pipeline.preprocessing.segmenter.network import Segmenter, normalise_frames
 from tests.support.labelled_bands import PALETTE
@@ -92,3 +94,12 @@ def test_read_only_frames_give_no_warning():
             assert normalise_frames(rgb, "cpu").abs().max() < 0.4
     finally:
         torch.set_warn_always(False)
+
+
+def test_a_checkpoint_loads_whatever_names_its_frozen_weights_have():
+    saved, loaded = (
+        Segmenter.untrained("efficientnet_lite0", palettes.load("camvid"), 1.0, "cpu", HUB_EFFICIENTNET).network
+        for _ in range(2)
+    )
+    loaded.load_state_dict({name.replace("blocks", "other"): weight for name, weight in saved.state_dict().items()})
+    torch.testing.assert_close(loaded.state_dict(), saved.state_dict())
