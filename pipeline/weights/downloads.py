@@ -1,13 +1,13 @@
 """Downloads files from the Hugging Face hub and from other addresses. wheels.py takes files out of Python packages."""
 
-import fcntl
 import shutil
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from http.client import HTTPException
 from pathlib import Path
 from urllib.request import Request, urlopen
 
+from filelock import FileLock
 from tqdm import tqdm
 
 from pipeline.errors import InputError, as_input_error, one_line
@@ -49,7 +49,7 @@ def download_lock(folder: Path) -> Iterator[None]:
 
     On drives without file locks, two may download the same file, which is safe.
     """
-    with (folder / ".lock").open("a") as file:  # closing the file releases the lock
+    with ExitStack() as held:
         with suppress(OSError):
-            fcntl.flock(file, fcntl.LOCK_EX)
+            held.enter_context(FileLock(folder / ".lock", fallback_to_soft=False))  # a soft lock would outlast a kill
         yield
