@@ -43,7 +43,7 @@ class FrozenFeatures(nn.Module):
     def __init__(self, weights: str) -> None:
         super().__init__()
         self.network = imagenet.efficientnet_lite0(weights=weights)
-        self.register_load_state_dict_pre_hook(FrozenFeatures._keep_weights)
+        self.register_load_state_dict_pre_hook(FrozenFeatures._keep_weights)  # type: ignore[no-untyped-call]
 
     def _keep_weights(self, state: dict[str, Tensor], prefix: str, *_: object) -> None:
         """Ignores the copy of the weights in a checkpoint, which may have other names."""
