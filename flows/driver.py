@@ -47,7 +47,7 @@ def add_missing(dataset: str, path: Path | None, *, quick: bool = False) -> None
         return demos.add_missing(dataset)
     all_params = load(paths.PARAMS)
     is_new = dataset in all_params.catalog() and dataset not in all_params.datasets()
-    if not (is_new or (quick and all_params.is_for_gpus(dataset))):
+    if not (is_new or (quick and not all_params.is_quick(dataset))):
         return new_dataset.require_path(dataset, path)
     add_dataset.add_from_catalog(dataset, path, quick=quick)
 
@@ -60,7 +60,7 @@ def check_options(
         require_stage(recompute)
     if quick and dataset not in GPU_ENTRIES:
         raise InputError(f"--quick only works with {', '.join(GPU_ENTRIES)}: for others, give it to `vid2vid new`")
-    if quick and (dry or trial or sync) and load(paths.PARAMS).is_for_gpus(dataset):
+    if quick and (dry or trial or sync) and not load(paths.PARAMS).is_quick(dataset):
         raise InputError("--dry, --trial and --sync change no setting: first add the entry with `vid2vid new --quick`")
     if dry or trial:
         load(paths.PARAMS).require(dataset)

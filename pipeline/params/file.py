@@ -135,12 +135,21 @@ class Params:
         if name not in self.datasets():
             raise InputError(f"{name} is in the catalog, not yet a dataset: add it with `{self.command_to_add(name)}`")
 
+    def is_quick(self, name: str) -> bool:
+        """Returns whether this is the quick form of one of GPU_ENTRIES."""
+        entry = self.entry(name) if name in GPU_ENTRIES else None
+        return bool(entry and entry.train.precision == "float32" and getattr(entry.source, "max_train", None))
+
     def is_for_gpus(self, name: str) -> bool:
-        """Returns whether this is one of GPU_ENTRIES, and not in its quick form."""
-        if name not in GPU_ENTRIES:
+        """Returns whether this is one of GPU_ENTRIES at its full size, and no other dataset of that name."""
+        if name not in GPU_ENTRIES or name not in self.catalog():
             return False
-        entry = self.entry(name)
-        return entry.train.precision != "float32" or not getattr(entry.source, "max_train", None)
+        own, paper = self.entry(name), self.example(name)
+        return (own.clips.width, own.clips.height) == (paper.clips.width, paper.clips.height)
+
+    def without_dataset(self, name: str) -> "Params":
+        others = {other: entry for other, entry in self._group("datasets").items() if other != name}
+        return Params(self._values | {"datasets": others}, self._path)
 
     def command_to_add(self, name: str) -> str:
         """Returns the command that adds an entry of the catalog as a dataset. Built-in data has no folder."""

@@ -67,10 +67,12 @@ def run(
         quick_entry.make_room(name, all_params)
     else:
         require_new(name, all_params)
+    if path and (quick or all_params.is_quick(like)):  # both forms begin with the catalog's entry
+        all_params = all_params.without_dataset(like)
     source = _source_to_copy(name, path, like, palette, all_params)
     in_catalog = like not in all_params.datasets()
     file = all_params.file_of_example(like) if in_catalog else paths.PARAMS
-    entry = edit_params.copy_entry(yaml_file.text(file), ["datasets", "catalog"], like)
+    entry = edit_params.copy_entry(yaml_file.text(file), ["catalog", "datasets"] if in_catalog else ["datasets"], like)
     is_new_footage = in_catalog or (path is not None and paths.as_setting(path) != raw_path(source))
     copied = all_params.entry(like)
     if quick and isinstance(source, params.Cityscapes):  # the steps of such an entry are not fitted to the download

@@ -96,3 +96,20 @@ def test_quick_is_never_ignored(command):
     with pytest.raises(SystemExit, match="--quick"):
         main([*command.split(), "--quick"])
     assert not load(paths.PARAMS).datasets()
+
+
+def test_the_full_form_can_be_added_beside_the_quick_one():
+    write_snippet(RAW, TRAIN, "ulm_000000", 0)
+    new_dataset.run("cityscapes", RAW, "cityscapes", quick=True)
+    new_dataset.run("full", RAW, "cityscapes")
+    full = load(paths.PARAMS).entry("full")
+    assert (full.clips.width, full.source.max_train, full.segmentation.weights_from) == (2048, None, "full")
+
+
+def test_another_dataset_with_the_name_of_an_entry_is_not_replaced():
+    new_dataset.run("dance", None, "smoke")
+    before = paths.PARAMS.read_text()
+    assert not load(paths.PARAMS).is_for_gpus("dance")
+    with pytest.raises(InputError, match="already has a dataset dance"):
+        new_dataset.run("dance", RAW, "dance", quick=True)
+    assert paths.PARAMS.read_text() == before

@@ -39,6 +39,8 @@ LIST = re.compile(r"(?:.*/)?road\d+_(?:ins|seg)_(train|val|test)\.lst")
 Frame = tuple[str, ...]
 """Top folder, record and camera, date and time."""
 SKY = 17
+MAX_UNMATCHED = 0.01
+"""The share of images or labels that may lack the other. Users report a few such files in whole downloads."""
 PUBLISHED = 146_997
 """The number of frames in all archives."""
 
@@ -100,7 +102,8 @@ def incomplete(source: params.Apolloscape, files: list[str], needed: Collection[
     images, labels = (_by_frame(pattern, files, split_of).keys() for pattern in (IMAGE, LABEL))
     unlabelled = images - labels if "label" in needed else set()
     for what, frames in {"images without labels": unlabelled, "labels without images": labels - images}.items():
-        yield from lacking(source.path, what, [f"{road}/{camera}" for road, camera, _ in frames], "their archives")
+        if len(frames) > MAX_UNMATCHED * len(images):
+            yield from lacking(source.path, what, [f"{road}/{camera}" for road, camera, _ in frames], "their archives")
 
 
 def open_sequence(sequence: SourceSequence, root: Path) -> Footage:

@@ -38,7 +38,7 @@ def _find_coding(files: Iterable[Path], palette: Palette, sky: int | None) -> di
             suppress(OSError, SyntaxError),
             Image.open(file) as image,
         ):  # the footage may be absent; the stage reports damage
-            label = np.asarray(image.convert("L"))
+            label = np.asarray(image if image.mode == "P" else image.convert("L"))
             if len(ids := set(np.flatnonzero(np.bincount(label.ravel())).tolist())) > 1:
                 used |= ids
                 if max(ids - {VOID}) > len(training_id):

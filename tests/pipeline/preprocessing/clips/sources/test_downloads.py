@@ -5,6 +5,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
+from PIL import Image
 
 from pipeline import params
 from pipeline.errors import InputError
@@ -69,6 +70,14 @@ def test_converted_cityscapes_has_its_true_classes(ids, options):
     assert classes(STILLS) == [STREET] and not causes(STILLS)
     (sequence,) = sequences_by_name(STILLS, RAW).values()
     assert ("training_ids" in sequence.parameters) == (ids != LABEL_IDS)
+
+
+def test_training_ids_with_a_colour_table_are_read_by_their_indices():
+    write_still("ulm", TRAINING_IDS)
+    image = Image.fromarray(rows(TRAINING_IDS))
+    image.putpalette(np.random.default_rng(0).integers(0, 256, 768, np.uint8).tobytes())
+    image.save(next(RAW.glob("gtFine/*/*/*.png")))
+    assert classes(STILLS) == [STREET]
 
 
 def test_half_converted_labels_are_refused():
