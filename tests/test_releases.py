@@ -151,7 +151,7 @@ def assert_shows_test_clips(page: Path, stored: Stored) -> None:
 @pytest.mark.slow
 def test_a_run_ends_with_the_main_scores_beside_a_baseline(project, monkeypatch, capsys):
     open_copy(PAIRS)
-    monkeypatch.setattr("flows.run.Scheduler", lambda *_: Mock(has_succeeded=True))  # the copy has no DVC repository
+    monkeypatch.setattr("flows.run.Scheduler.run", Mock())  # the copy has no DVC repository
     assert run("pairs", "report") == 0
     table = capsys.readouterr().out.splitlines()
     scores = json.loads((paths.stage("pairs", "evaluate") / "metrics.json").read_text())

@@ -26,4 +26,4 @@ def aligned(rows: Iterable[Sequence[object]], sides: Sequence[str] = ()) -> list
     from tabulate import tabulate  # a run with nothing to do must not wait for it
 
     table: str = tabulate(rows, tablefmt="plain", colalign=sides, disable_numparse=True, preserve_whitespace=True)
-    return table.splitlines()
+    return table.split("\n") if table else []  # the last row may be empty
