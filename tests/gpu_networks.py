@@ -141,7 +141,7 @@ def _measure_flow(entry: params.Entry) -> None:
 def _find_people(entry: params.Entry) -> None:
     """Runs the detector of `detr_mediapipe`, whatever the backend of the entry is."""
     with mock.patch.object(
-        outlines, "_load_pretrained", lambda network, config, _, device: network(config).to(device).eval()
+        outlines, "from_transformers", lambda network, config, _, device: network(config).to(device).eval()
     ):
         detr = outlines.load_detr("cuda")
     with mock.patch.object(detr_mediapipe, "_detr", lambda device: detr):
