@@ -37,7 +37,6 @@ nav:
       - docs/guide/evaluate.md
       - docs/guide/inference.md
       - docs/guide/reference-frame.md
-      - docs/guide/photograph.md
       - docs/guide/custom-code.md
       - docs/guide/paper.md
       - docs/guide/export.md
@@ -50,26 +49,20 @@ nav:
       - docs/guide/edits.md
       - docs/guide/places-and-people.md
   - Reference:
-      - All commands: docs/reference/cli.md
-      - docs/reference/command-line.md
+      - docs/reference/cli.md
+      - docs/reference/all-settings.md
       - docs/reference/python.md
       - docs/reference/inputs.md
       - docs/reference/stages.md
       - docs/reference/runs.md
-      - docs/reference/settings.md
-      - docs/reference/all-settings.md
       - docs/reference/backends.md
       - docs/reference/model.md
       - docs/reference/scores.md
       - docs/reference/files.md
-      - docs/reference/exports.md
-      - docs/reference/edit-limits.md
       - docs/reference/glossary.md
-  - Results:
-      - docs/results.md
-      - docs/application-results.md
-      - docs/speed-and-cost.md
   - Project:
+      - docs/results.md
+      - docs/speed-and-cost.md
       - docs/support.md
       - docs/decisions.md
       - CONTRIBUTING.md

@@ -1,5 +1,5 @@
-# All settings. First the defaults, then one entry for each data set, which changes some of them:
-# see docs/reference/settings.md. The meaning and allowed values of each setting are in pipeline/params/.
+# First the main defaults, then an entry for each dataset, which changes some of them.
+# All settings, with their meanings and allowed values: see docs/reference/all-settings.md.
 
 machine:
   device: cpu            # cpu | cuda
@@ -20,7 +20,7 @@ clips:
   video_format: 2        # for `storage: video`
 
 segmentation_model:
-  architecture: fine_dinov2   # null = the data set has no model of its own
+  architecture: fine_dinov2   # null = the dataset has no model of its own
   backbone_weights: efficientnet_lite0.ra_in1k   # DeepLabV3 needs others
   join_kinds: true
   enlarge: 2.0
@@ -61,7 +61,7 @@ pose:
   skip_confirmed: true
   batch_size: 4
   carry: 2
-  missing: cut           # cut | refuse
+  missing: cut           # cut | refuse | keep
 
 edges:
   backend: null          # null = no edges
@@ -209,7 +209,7 @@ unchanged: &unchanged
   report: *empty
   tables: *empty
 
-# The data sets that `dvc repro` builds. `vid2vid catalog` lists examples to copy, which are in pipeline/params/catalog.yaml.
+# The datasets that `dvc repro` builds. `vid2vid catalog` lists examples to copy, which are in pipeline/params/catalog.yaml.
 # To add one: vid2vid new VIDEO --task edges --name NAME
 datasets:
   sample-street:

@@ -1,4 +1,4 @@
-"""What the scores say about damaged videos: the tables in docs/reference/scores.md.
+"""What the scores say about damaged videos.
 
 VIDEO is a video, or a folder with its images.
 """

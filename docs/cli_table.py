@@ -16,8 +16,9 @@ INTRODUCTION = """\
 
 # All commands
 
-This page lists every command and option, as `vid2vid COMMAND --help` does.
-[Command line](command-line.md) has examples, and describes the inputs and outputs in detail."""
+This page lists every command and option, as `vid2vid COMMAND --help` does. Run them in the folder of
+your [project](../guide/projects.md). In a log file, progress is a line every ten seconds, or every
+`V2V_PROGRESS_SECONDS`."""
 
 
 def page() -> str:

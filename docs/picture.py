@@ -118,7 +118,10 @@ def test_clip(dataset: str, *, as_video: bool) -> None:
     maps = Maps.of_clip(dataset, name)
     if as_video:
         pictures = [maps.picture(start + t) for t in range(len(made))]
-        animate(dataset, [[pictures], [made], [real[start:]]], num_frames=len(made), frames_per_second=15)
+        size = 416, round(416 * made[0].shape[0] / made[0].shape[1])
+        videos = (pictures, made[:], real[start:])
+        small = [[[cv2.resize(rgb, size, interpolation=cv2.INTER_AREA) for rgb in video]] for video in videos]
+        animate(dataset, small, num_frames=len(made), frames_per_second=15, zoom=1, quality=75)
         return
     times = np.linspace(0, len(made) - 1, 4).round().astype(int).tolist()
     columns = [[maps.picture(start + t), made[t], real[start + t]] for t in times]

@@ -19,11 +19,28 @@ PAGE = Path(__file__).parent / "reference" / "all-settings.md"
 INTRODUCTION = """\
 <!-- Do not edit: `make docs-pages` writes this page from pipeline/params/. -->
 
-# All settings
+# Settings
 
-[Settings](settings.md) explains how to change them. The defaults are those of `params.yaml`;
-`vid2vid new` writes other values that suit your footage. Related settings, such as `width` and
-`height`, share the meaning in the last of their rows.
+The settings are in `params.yaml`. Its top sections are the defaults, and each entry of `datasets`
+changes some of them. Let `vid2vid new` write an entry, or type one:
+
+```yaml
+datasets:
+  mine:
+    source: {kind: videos, path: footage}
+    clips: {width: 128, height: 64, frames: 20}
+    edges: {backend: canny}
+```
+
+- An entry gets optical flow, and the maps whose sections it names.
+- Run `vid2vid check mine` before you use `dvc`. It lists all problems, and adds the sections that
+  DVC needs.
+- Dictionaries are merged with the defaults. Lists are replaced as a whole.
+- Variables such as `${FOOTAGE}` are not expanded.
+- `machine` is one section for all datasets.
+
+The tables show the defaults. **`vid2vid new` overrides many of them** in the entry, to suit your
+footage. Related settings, such as `width` and `height`, share the meaning in the last of their rows.
 """
 TYPES = {
     "integer": "integer",
@@ -98,7 +115,9 @@ def _rows(section: type[params.Section], defaults: dict[str, Any], prefix: str =
         value = defaults.get(name, ... if field.is_required() else field.default)
         is_nested = inner is not None and isinstance(value, dict)
         default = "" if value is ... or is_nested or isinstance(value, params.Section) else _code(value)
-        meaning = " ".join(filter(None, [inner and _about(inner), _meanings(section).get(name)]))
+        is_collection = schemas[name].get("type") in ("array", "object")  # the class describes only one element
+        about = _about(inner) if inner and not (is_collection and name in _meanings(section)) else None
+        meaning = " ".join(filter(None, [about, _meanings(section).get(name)]))
         yield f"| `{prefix}{name}` | {default} | {_values(schemas[name])} | {meaning} |"
         # an earlier phase: the other settings have their rows already
         if inner and schemas[name].get("type") == "array":

@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from pathlib import Path
 
-from pipeline import params, paths
+from pipeline import paths
 from pipeline.engine.declaration import Stage
 from pipeline.engine.stages import SCAN, STAGES
 
@@ -17,8 +17,8 @@ These are the stages of the DAG, in topological order. `vid2vid run NAME --stage
 the dataset `NAME`, after the stages that it depends on. A dataset skips the stages that it does not
 use, such as `pose` without a pose backend. [Files](files.md) describes the formats of the outputs.
 
-In `dvc.yaml`, the stage `{SCAN}` comes first. It only lists the raw files for DVC, in
-`{paths.files_table("NAME")}`.
+In `dvc.yaml`, the stage `{SCAN}` comes first. It lists the raw files in `{paths.files_table("NAME")}`,
+writes the hashes of weights and custom code for DVC, and adds pulled results to the store.
 """
 PURPOSES = {
     "clips": "Cuts the source videos into clips of one resolution.",
@@ -50,7 +50,7 @@ JOBS = {
     "method": "method and seed",
 }
 """Explains the values of `Stage.per` that need it."""
-SETTINGS_ANCHORS = {"extra_maps": "extra_mapsname", "source": f"source-of-the-kind-{next(iter(params.SOURCE_KINDS))}"}
+SETTINGS_ANCHORS = {"extra_maps": "extra_mapsname", "source": "source-of-the-kind-videos"}
 
 
 def page() -> str:

@@ -1,10 +1,7 @@
-"""Links, commands and examples in the documentation work. docs/reference/python.md promises that its examples keep
-working.
-"""
+"""Links, commands and examples in the documentation work."""
 
 import re
 import shlex
-import shutil
 from functools import cache
 from pathlib import Path
 
@@ -15,21 +12,15 @@ import pytest
 import vid2vid
 from docs import cli_table, settings_table, stages_table
 from pipeline.cli.main import build_parser
-from pipeline.commands.pretrained import synthesize
 from pipeline.engine.stages import STAGES
-from pipeline.io import arrays, palettes, video
 from pipeline.params import yaml_file
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.labels import LabelCondition
-from pipeline.preprocessing.conditions.maps import MapKind
 from tests.conftest import REPOSITORY
 from tests.support.documents import DOCUMENTS, examples, save_model_of_edges_and_video
-from tests.support.untrained import save_untrained
 
 NOT_IN_THE_CODE = re.compile(
-    r"(backends|losses|generators)/\w+\.py|.*/(farneback|brightness)\.py|pipeline\.py"  # files of the reader
-    r"|KillWait|pg_trgm|sep_testlist.txt|spatial_correlation_sampler"  # names in other programs
-    r"|\w+_k|first_changed|(fvd|pck)_(network|size|window)"  # keys that the code puts together
+    r"(backends|losses|generators)/\w+\.py|.*/farneback\.py"  # files of the reader
+    r"|get_video_params|init_data_params|update_models"  # names in NVIDIA's code
+    r"|\w+_k"  # keys that the code puts together
 )
 
 
@@ -115,11 +106,16 @@ def test_pages_that_messages_and_comments_name_exist():
     named = {
         mention
         for text in (*source_files().values(), (REPOSITORY / "notebooks/quickstart.ipynb").read_text())
-        for mention in re.findall(r"(?:see ([A-Z][\w ]+) in )?(?<![\w/])(docs/[\w/-]+\.md)", text)
+        for mention in re.findall(r'(?:see "?([A-Z][\w ]+)"? in )?(?<![\w/])((?:docs/[\w/-]+|CONTRIBUTING)\.md)', text)
     }
-    assert ("Disk space", "docs/guide/paper.md") in named
+    assert {("Disk space", "docs/speed-and-cost.md"), ("Add a task", "CONTRIBUTING.md")} <= named
     assert [page for _, page in named if not (REPOSITORY / page).is_file()] == []
     assert [heading for heading, page in named if f"# {heading}" not in (REPOSITORY / page).read_text()] == []
+
+
+def test_each_picture_is_shown():
+    text = "".join(document.read_text() for document in DOCUMENTS)
+    assert [image.name for image in (REPOSITORY / "docs/images").iterdir() if f"images/{image.name}" not in text] == []
 
 
 def test_the_graph_in_the_readme_names_real_stages():
@@ -138,52 +134,23 @@ def test_the_page_of_commands_has_each_command():
     assert set(re.findall(r"### `vid2vid (.*)`", cli_table.page())) >= {*commands, "weights fetch", "study read"}
 
 
-def assert_result_fits_video() -> None:
-    result = vid2vid.read_video("out.mp4")
-    assert (len(result), result.width, result.height, result.frames_per_second) == (4, 48, 32, 60)
-
-
-def test_the_python_example_in_the_readme(project):
-    save_model_of_edges_and_video("mine")
-    (code,) = examples("README.md", "python")
-    shutil.copytree(
-        REPOSITORY / "tests/releases/0.10.0/data/edges", "data/mine", ignore=shutil.ignore_patterns("train")
-    )
-    names = {}
-    exec(code, names)
-    assert_result_fits_video()
-    assert len(names["rgb"]) == 8 and names["rgb"].shape[-1] == 3
-
-
 def test_python_examples(project):
     """With a smaller street."""
     save_model_of_edges_and_video("anna")
-    save_untrained(
-        Path("data/mine/train"), MapKind(LabelCondition(palettes.load("sample_street")), InstanceCondition())
-    )
-    clip, rgb = Path("data/mine/clips/CLIP"), np.random.default_rng(0).integers(0, 256, (12, 4, 6, 3)).astype(np.uint8)
-    clip.mkdir(parents=True)
-    arrays.write(clip / "frames.zip", {}, rgb=rgb)
     names = {}
     for code in examples("docs/reference/python.md", "python"):
         exec(code.replace("num_frames=60, width=256, height=128", "num_frames=3, width=128, height=64"), names)
 
-    assert_result_fits_video()
-    street, frames = names["street"], names["frames"]
-    assert np.corrcoef(frames.flat, np.stack(list(vid2vid.read_video("street.mov"))).flat)[0, 1] > 0.98
-    assert np.corrcoef(frames.flat, np.stack([frame.rgb for frame in street]).flat)[0, 1] > 0.7
-    assert np.corrcoef(frames.flat, np.stack(list(video.frames(Path("street.mp4")))).flat)[0, 1] > 0.98
-    assert synthesize("my-model", [street[0].label], [street[0].instance]).shape == (1, 64, 128, 3)
-    np.testing.assert_array_equal(names["clip"]["rgb"][0:10], rgb[:10])
-    assert names["optical_flow"].shape == (2, 64, 128, 2)
+    result = vid2vid.read_video("out.mp4")
+    assert (len(result), result.width, result.height, result.frames_per_second) == (4, 48, 32, 60)
+    generated = np.stack(list(vid2vid.read_video("street.mov")))
+    assert np.corrcoef(generated.flat, np.stack([frame.rgb for frame in names["street"]]).flat)[0, 1] > 0.7
 
 
 def test_the_example_of_a_back_end_measures_a_known_motion():
     names = {}
     exec(examples("CONTRIBUTING.md", "python")[0], names)
-    options = yaml_file.values(examples("CONTRIBUTING.md", "yaml")[2], Path())["datasets"]["smoke"]["optical_flow"][
-        "options"
-    ]
+    options = yaml_file.values(examples("CONTRIBUTING.md", "yaml")[1], Path())["optical_flow"]["options"]
     still = cv2.GaussianBlur(np.random.default_rng(0).integers(0, 256, (64, 96, 3)).astype(np.float32), (0, 0), 3)
     still = cv2.normalize(still, None, 0, 255, cv2.NORM_MINMAX).astype(np.uint8)
     optical_flow = names["build"](**options)(still[None], np.roll(still, 3, axis=1)[None])

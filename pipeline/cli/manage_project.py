@@ -18,7 +18,7 @@ def add_commands(commands: Commands) -> None:
 
 
 def _add_update(commands: Commands) -> None:
-    add_command(commands, "update", "flows.update:run", "bring this project to the installed release; results are kept")
+    add_command(commands, "update", "flows.update:run", "migrate this project to this release, without retraining")
 
 
 def _add_store(commands: Commands) -> None:

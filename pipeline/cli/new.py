@@ -173,8 +173,8 @@ GENERAL_OPTIONS = (
     Option(
         "--max-frames",
         "footage",
-        "train on about this many frames, from all groups; default: 600 with --quick, 3,000 on a CPU, "
-        "and on GPUs as many as the training reads",
+        "train on about this many frames, from all groups; default: up to 600 with --quick and 3,000 on a CPU, "
+        "fewer at high resolutions, and on GPUs as many as the training reads",
         {"metavar": "N|all"},
         parse="choices:parse_max_frames",
     ),
@@ -190,7 +190,7 @@ GENERAL_OPTIONS = (
         "--group-by",
         "footage",
         "hold out whole groups of videos for testing, as in '*/{group}' for the second folder or '{group}_*'; "
-        "default: the first folder that tells videos apart, or else the file, if that gives at least ten groups",
+        "default: the first folder that tells videos apart, if there are four, or else the file, if there are ten",
         {"dest": "groups", "metavar": "PATTERN"},
         parse="choices:parse_groups",
         parse_takes_path=True,

@@ -39,7 +39,7 @@ def add_commands(commands: Commands) -> None:
 
 def _add_run(commands: Commands) -> None:
     run = add_command(
-        commands, "run", "flows.run:run", "run the stages of a dataset that are out of date, up to its report"
+        commands, "run", "flows.run:run", "run the outdated stages of a dataset, up to its report and its quality page"
     )
     run.add_argument("dataset")
     instead = run.add_mutually_exclusive_group()

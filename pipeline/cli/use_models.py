@@ -36,9 +36,7 @@ def _add_synthesize(commands: Commands) -> None:
     what = video.add_mutually_exclusive_group(required=True)
     what.add_argument("--video", type=Path, help="a video, a folder of its frames, or a folder of videos")
     what.add_argument("--clip", help="name of a clip of the dataset, to use its maps")
-    what.add_argument(
-        "--maps", type=Path, help="a map that `play` has saved, or a folder of maps: see docs/reference/command-line.md"
-    )
+    what.add_argument("--maps", type=Path, help="a map, or a folder of maps: see docs/guide/inference.md")
     video.add_argument("--palette", default="", help=f"for --maps: {PALETTE_HELP}")
     video.add_argument(
         "--scale-maps", action="store_true", help="scale and crop --maps to exactly the training resolution"

@@ -94,7 +94,7 @@ class Clips(Section):
     centre, or to the box `[left, top, width, height]`. null = no crop."""
     frames: Annotated[int, Field(ge=2, le=1_000_000_000)]
     """Frames per training clip. Frames at the end of a shot that do not fill a clip are dropped.
-    Each test clip is a whole shot."""
+    A test clip is a whole shot, but see `spread` and `max_test_frames`."""
     stride: Count | None
     """Frames between the starts of two training clips; null = same as `frames`."""
     spread: bool = False

@@ -123,7 +123,7 @@ class Edit(Section):
     carry_at: dict[int, Carry] = {}  # noqa: RUF012  # pydantic copies it
     """Replaces `carry` for the keyframes of these frames, as in {50: paint}."""
     things: dict[Annotated[str, Field(pattern=r"^[^./][^/]*$")], Thing] = {}  # noqa: RUF012
-    """The masks of each are in the folder of its name in data/NAME.things, beside `keys`."""
+    """What is done with each object, such as `horse: remove`. Its masks are in data/NAME.things/THING/."""
     places: list[PaintLimit] = []  # noqa: RUF012
 
     retired = frozenset({"natural_order", "accurate_colours", "ignore_flashes"})

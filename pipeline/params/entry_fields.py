@@ -111,7 +111,7 @@ SECTIONS: dict[str, type[Section]] = {
 """Name -> type."""
 
 OPTIONAL_SECTIONS = tuple(name for name in SECTION_NAMES if not Entry.model_fields[name].is_required())
-"""Only a dataset has these. Each has a stage of its name, which older projects lack."""
+"""Only a dataset has these. Each has a stage of its name."""
 SHARED_SECTIONS = tuple(name for name in SECTIONS if name not in OPTIONAL_SECTIONS)
 """The sections that have defaults at the top of params.yaml."""
 

@@ -106,7 +106,7 @@ class Frames(OwnFiles):
     """Lists such as val.txt divide the frames of a folder into the sequences FOLDER/train, FOLDER/val and
     FOLDER/test."""
     packing: Packing | None = None
-    """How the label images are read; null = it is guessed for each sequence, and objects are not read."""
+    """null = it is guessed for each sequence, and objects are not read."""
     shapes: Literal["coco", "yolo"] | None = None
     """`labels` has outlines in this format, in place of label images."""
     confidence_and_track: bool | None = None

@@ -57,7 +57,7 @@ class Weights(Section):
 
 
 class OwnLoss(Section):
-    """A custom loss term: see docs/guide/custom-code.md."""
+    """A custom loss term."""
 
     file: Annotated[str, Field(pattern=r"\.py$")]
     """A Python file with a function `build`."""

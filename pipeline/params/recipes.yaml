@@ -138,6 +138,7 @@ overlays:
   refiner, person:
     train:
       refiner: {focus: 0.5, downsamplings: 3, sequence_frames: 4}
+  # The adversarial losses of streets would distort noses and glasses.
   refiner, face:
     train:
       refiner: {focus: 0.5, downsamplings: 3, sequence_frames: 4, weights: {image_gan: 0.05}}

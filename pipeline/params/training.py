@@ -131,7 +131,7 @@ class Train(PhaseSettings):
     """The loss function for all discriminators; with `features`, it is always hinge."""
     weights: Weights
     losses: Annotated[dict[LossName, OwnLoss], MayBeEmpty] = Field(default={})
-    """Custom loss terms, by their names."""
+    """Custom loss terms, by their names: see docs/guide/custom-code.md."""
     vgg_weights: str | None
     """Path or name of torchvision's VGG19 weights for the perceptual term; null = MobileNetV2."""
     mobilenet_weights: str | None = None

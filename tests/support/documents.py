@@ -13,7 +13,8 @@ from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from tests.conftest import REPOSITORY
 from tests.support.untrained import save_untrained
 
-DOCUMENTS = sorted([*REPOSITORY.glob("*.md"), *REPOSITORY.glob("docs/**/*.md"), *REPOSITORY.glob("benchmarks/*.md")])
+PATTERNS = ("*.md", "docs/**/*.md", "benchmarks/*.md", "pretrained/*/*.md", "docker/*/*.md", "tests/pipeline/**/*.md")
+DOCUMENTS = sorted(path for pattern in PATTERNS for path in REPOSITORY.glob(pattern))
 
 
 def examples(document: str, language: str) -> list[str]:

@@ -1,7 +1,11 @@
 """Writes and reads the test clips of an edit. Each stands for a segment: a shot, or the frames between two keyframes.
 
 In place of frames, each has part.zip: its keyframes and masks, and which frames it stands for.
-In stored files and in docs/reference/edit-limits.md, a segment is called a part.
+Stored files call a segment a part. Its arrays have the resolution of the footage:
+
+first_*, following_*, keys_*    keyframes as `source` and `edited` RGB, and `changed`, which is 255 near the edit
+strokes, stroke_frames, limits  transparent layers over keyframes, their frames, and the entries of `source.places`
+masks, thumbnails               the things' masks in this shot, and each frame at 32x32, by which a model knows it
 """
 
 from dataclasses import dataclass, replace
@@ -65,7 +69,6 @@ class StoredSegment:
 
     @property
     def attributes(self) -> dict[str, Any]:
-        """The attributes of its file: see docs/reference/edit-limits.md."""
         return arrays.reading(self.folder / FILE).attributes
 
     @property

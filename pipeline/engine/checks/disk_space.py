@@ -49,7 +49,9 @@ class DiskForecast:
         sequences = [job.arguments["sequence"] for job in self._waiting.values() if "sequence" in job.arguments]
         has_videos = any(len(sequence.files) == 1 for sequence in sequences)
         if least > free and not has_videos:
-            raise InputError(f"{problem}: free some, or see Disk space in docs/guide/paper.md; finished work is kept")
+            raise InputError(
+                f"{problem}: free some, or see Disk space in docs/speed-and-cost.md; finished work is kept"
+            )
         if likely > free:
             notice(f"warning: {problem}")
 

@@ -23,8 +23,7 @@ from pipeline.io import manifest
 from pipeline.params.captions import SMOLVLM2
 from pipeline.params.file import load
 from pipeline.preprocessing import backends
-from tests.conftest import IN_PROCESS, change_params
-from tests.support.documents import custom_code
+from tests.conftest import IN_PROCESS, REPOSITORY, change_params
 from tests.support.new_project import empty_project, new  # noqa: F401
 from tests.support.trainer_folders import write
 
@@ -136,6 +135,6 @@ def test_the_back_end_of_the_guide_sends_the_frames_to_a_server(serve, monkeypat
 
     address = serve(Starlette(routes=[Route("/v1/chat/completions", answer, methods=["POST"])]))
     monkeypatch.setenv("OPENAI_BASE_URL", f"{address}/v1")
-    Path("server.py").write_text(custom_code("/chat/completions"))
+    Path("server.py").write_text((REPOSITORY / "examples/backends/server.py").read_text())
     describe = backends.load(params.Captions(backend="server.py", options={"model": "m", "prompt": "Say:"}))
     assert describe(np.full((2, 16, 16, 3), (255, 0, 0), np.uint8)) == "Say: 2 red"

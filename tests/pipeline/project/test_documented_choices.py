@@ -13,7 +13,6 @@ from tests.support.raw_folder import write
 
 pytestmark = pytest.mark.slow
 RESULTS = Path(__file__).parents[3] / "docs/results.md"
-OTHER_PAGES = {"Places": RESULTS.with_name("application-results.md")}
 SMALL, LARGE = (208, 120), (848, 480)
 NOT_TRAINING = dict.fromkeys(("source", "synthesize", "evaluate", "tables", "quality_page"), True)
 NOT_TRAINING["train"] = {"ema_debias"}  # it only matters for trainings that are shorter than the recipes
@@ -49,25 +48,17 @@ def pairs(degrade):
 
 
 PAIRS = "--task pairs --input A --target B"
+README = "The figures of the README"
 FIGURES = {
     ("Custom generators", "the default"): (write_video, LARGE, "--task edges --resolution low", "4b5b1106"),
-    ("Reference frames", "edges, 208x120"): (
-        write_video,
-        SMALL,
-        "--task edges --resolution low --reference",
-        "e90b67cf",
-    ),
     ("Reference frames", "edges, 480p"): (write_video, LARGE, "--task edges --resolution 480p --reference", "b19f2ccf"),
-    ("Photographs", "poses"): (write_video, LARGE, "--task person --reference", "78f4b80c"),
-    ("Photographs", "faces"): (write_video, LARGE, "--task face --reference", "ee0637fa"),
-    ("High resolution", "poses"): (write_video, LARGE, "--task person --resolution 480p", "309b4b20"),
-    ("High resolution", "denoising"): (pairs(np.copy), LARGE, PAIRS, "fcf47085"),
-    ("High resolution", "upscaling"): (pairs(lambda frames: frames[:, 2::4, 2::4]), LARGE, PAIRS, "3f4dacf8"),
-    ("High resolution", "grey to colour"): (pairs(grey), LARGE, PAIRS, "11c35ca5"),
-    ("High resolution", "edges to video"): (write_video, LARGE, "--task edges", "3884b47c"),
-    ("Faces", "with irises"): (write_video, LARGE, "--task face", "822a1bae"),
-    ("Pairs", "grey"): (pairs(grey), SMALL, f"{PAIRS} --resolution low", "10dd9b0c"),
-    ("Pairs", "thermal"): (pairs(lambda frames: 255 - grey(frames)), SMALL, f"{PAIRS} --resolution low", "26db51c4"),
+    ("Reference frames", "poses"): (write_video, LARGE, "--task person --reference", "78f4b80c"),
+    ("Reference frames", "faces"): (write_video, LARGE, "--task face --reference", "ee0637fa"),
+    (README, "denoising"): (pairs(np.copy), LARGE, PAIRS, "fcf47085"),
+    (README, "upscaling"): (pairs(lambda frames: frames[:, 2::4, 2::4]), LARGE, PAIRS, "3f4dacf8"),
+    (README, "edges to video"): (write_video, LARGE, "--task edges", "3884b47c"),
+    ("Faces", "irises"): (write_video, LARGE, "--task face", "822a1bae"),
+    ("Pairs", "colour"): (pairs(grey), SMALL, f"{PAIRS} --resolution low", "10dd9b0c"),
     ("Fine-tuning", "CamVid"): (write_labelled, SMALL, "--task street", "de4597c7"),
     ("Places", "highway"): (write_video, LARGE, "--task street", "cac1b997"),
 }
@@ -78,7 +69,7 @@ def test_new_writes_the_settings_of_a_figure(section, row, monkeypatch):
     monkeypatch.setattr("pipeline.project.add_dataset.print_next_steps", lambda *_, **__: None)
     monkeypatch.setattr("pipeline.project.pair_checks.alignment_warnings", lambda _: [])
     monkeypatch.setattr("pipeline.project.resolution.face_crop_size", lambda *_: (480, 480))
-    assert row in OTHER_PAGES.get(section, RESULTS).read_text().partition(f"# {section}\n")[2].partition("\n## ")[0]
+    assert row in RESULTS.read_text().partition(f"# {section}\n")[2].partition("\n## ")[0]
     write_footage, size, options, pinned = FIGURES[section, row]
     write_footage(scene(size))
     settings = new(f"{options} --quick").model_dump(mode="json", exclude_defaults=True, exclude=NOT_TRAINING)

@@ -19,7 +19,7 @@ from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.preprocessing import backends
 from pipeline.web.play.model import TrainedModel
-from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
+from tests.conftest import IN_PROCESS, PARAMS_TEXT, REPOSITORY, change_params
 from tests.gpu_cases import in_order, run
 from tests.support.documents import custom_code, save_model_of_edges_and_video
 
@@ -176,8 +176,9 @@ def test_the_example_of_the_guide_finds_a_step(use):
 
 
 @pytest.mark.filterwarnings("ignore:.*torch.jit")
-def test_the_network_of_the_guide_labels_the_brightest_channel(use):
-    code, settings = custom_code("torch.jit.load"), custom_code("labels.py", "yaml")
+def test_the_example_of_a_network_labels_the_brightest_channel(use):
+    code = (REPOSITORY / "examples/backends/labels.py").read_text()
+    settings = code.split('"""')[1].partition("\n\n")[2]
     section = params.Segmentation(**yaml_file.values(settings, Path())["segmentation"], batch_size=1)
     section.own_file.parent.mkdir()
     section.own_file.write_text(code)
