@@ -85,7 +85,8 @@ class Stage:
     """Whether its context has `machine.device`, instead of the CPU."""
     machine_in_key: bool = False
     """Whether the device counts in its cache keys, and for `per="dataset"` also the number of threads.
-    Set it if the stage itself computes with torch. A backend declares `MACHINE_IN_KEY` instead."""
+    Set it if the stage itself computes with torch. A backend declares `MACHINE_IN_KEY` instead.
+    If this followed from the imports, moving an import could discard stored results."""
     has_clip_subjobs: bool = False
     """Whether it calls `context.for_clips` or `context.clip_files`."""
     has_checkpoints: bool = False

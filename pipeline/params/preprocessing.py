@@ -165,7 +165,7 @@ class Gaps(Map):
     """Longest gap, in frames, that is filled by interpolation (edges) or repetition (pose)."""
     missing: Literal["refuse", "cut", "keep"]
     """Clips with longer gaps: `cut` them to the longest part without gaps, or `refuse` them.
-    Poses can `keep` them as empty maps."""
+    Poses can `keep` them as empty maps, from which a model would learn to draw a person from nothing."""
 
 
 class Pose(Gaps):

@@ -1,5 +1,7 @@
 """clips -> one entry of `extra_maps`, such as depth.
 
+Given maps are cut here. If `clips` stored them, a further map would change every clip's key, and retrain the model.
+
 The attribute `range` has the smallest and the largest finite value. `distances` has the same for the values above 0,
 without the nearest few. Both are empty if there are no such values.
 """

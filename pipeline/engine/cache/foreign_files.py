@@ -2,6 +2,7 @@
 
 The store has a list of the project's own files in each output folder. A file that is not in that list yet, such as a
 pulled one, must be known to dvc.lock, to the store or to DVC's cache.
+Keeping foreign files would need `persist` in dvc.yaml, with which DVC copies every file before each run.
 """
 
 import json

@@ -1,6 +1,7 @@
 """Adds an edit to frames in the format of their video.
 
 Only the change is converted from RGB, so other pixels stay as they were decoded.
+A round trip through 8-bit RGB would lose bit depth, values beyond white and fine chroma.
 
 A frame has three planes: luma, and two planes of chroma, which may be smaller. Here they are floats in levels of 255,
 whatever the depth and range of the video: luma from 0 for black to 255 for white, and chroma around 0.

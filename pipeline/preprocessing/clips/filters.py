@@ -1,4 +1,7 @@
-"""Applies `clips.filters` to the rows of the manifest, and warns of clips that a filter could drop."""
+"""Applies `clips.filters` to the rows of the manifest, and warns of clips that a filter could drop.
+
+Dropped clips keep their frames, so that trying another limit decodes no footage.
+"""
 
 from collections.abc import Iterator, Sequence
 
