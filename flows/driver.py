@@ -172,6 +172,9 @@ def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRu
         steps = DryRun(all_params, files).steps(stages)
         if any(step.problem for step in steps if step.is_outdated):
             require_runnable(steps, all_params)
+        for step in steps:
+            if step.target.stage == "clips" and step.rows == []:  # without jobs, it would get no preflight
+                preflight.require(["clips"], step.target.dataset, all_params)
         if not allow_training:
             require_trained(steps)
     for step in steps:

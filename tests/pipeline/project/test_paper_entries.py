@@ -11,6 +11,7 @@ from flows import driver
 from pipeline import paths
 from pipeline.cli.main import main
 from pipeline.engine.checks import preflight
+from pipeline.engine.targets import Target
 from pipeline.errors import InputError
 from pipeline.params.file import load
 from pipeline.preprocessing import backends
@@ -120,6 +121,13 @@ def test_the_first_run_says_that_it_lacks_a_gpu_and_logs_what_it_has_found(capfd
         with pytest.raises(SystemExit):
             main(f"run cityscapes --stage dataset {option}".split())
         assert ("made for GPUs" in capfd.readouterr().err) == is_on_cpu
+
+
+@pytest.mark.parametrize("like", ["cityscapes", "apolloscape"])
+def test_preprocessing_an_empty_folder_says_that_the_footage_is_missing(like):
+    new_dataset.run(like, RAW, like, quick=True)
+    with pytest.raises(InputError, match=f"{like} footage in .*raw: docs/guide/paper.md shows the layout"):
+        driver.prepare([Target("clips", like)])
 
 
 def test_without_videos_new_names_the_archive_to_add(capsys):
