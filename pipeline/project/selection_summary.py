@@ -52,6 +52,8 @@ def scoring_lines(entry: params.Entry, clips: Planned, draft: Draft) -> Lines:
     asked = draft.choices.test_frames
     if asked and asked != ALL_FRAMES and not 1 / TOLERATED_EXCESS <= sum(lengths) / asked <= TOLERATED_EXCESS:
         yield "", f"--test-frames is {asked:,}, but whole clips of the held-out footage give {sum(lengths):,}"
+    if not (asked or draft.budget.for_fvd):  # the other recipes do not aim at FVD or confidence intervals
+        return
     windows = sum(count_windows(length, int(entry.train.generator.reference)) for length in lengths)
     if windows >= NEEDED_WINDOWS:
         yield "", f"{windows:,} windows of {WINDOW} frames, enough for FVD: add fvd to evaluate.metrics"
@@ -60,25 +62,25 @@ def scoring_lines(entry: params.Entry, clips: Planned, draft: Draft) -> Lines:
     if windows < NEEDED_WINDOWS or asked not in (None, ALL_FRAMES):
         yield from _more_test_frames_lines(draft, sum(lengths))
     num_groups = len(draft.source.test_groups)
-    if (asked or draft.budget.for_fvd) and 0 < num_groups < MIN_GROUPS:
+    if 0 < num_groups < MIN_GROUPS:
         yield "", f"confidence intervals need {MIN_GROUPS} test groups, but source.test_groups has {num_groups}"
 
 
 def _more_test_frames_lines(draft: Draft, num_scored: int) -> Lines:
     """Names the setting that limits the test set, unless that has the size that --test-frames asks for."""
-    asked, for_fvd = draft.choices.test_frames, draft.budget.for_fvd
+    asked = draft.choices.test_frames
     if asked and asked <= TOLERATED_EXCESS * num_scored:
         return
     reasons = sequence_table.reasons(draft.source.sequences)
     num_held_out = sum(draft.footage[name].num_frames for name in draft.tested)
     scores_all = sequence_table.UNSCORED not in reasons and num_held_out <= TOLERATED_EXCESS * num_scored
-    if draft.source.test_groups and (asked or (for_fvd and scores_all)):
+    if draft.source.test_groups and (asked or scores_all):
         yield "", "to hold out more frames, add groups to source.test_groups"
     elif sequence_table.OVER_LIMIT in reasons and not draft.tested:
         yield "", "videos beyond --max-frames give no test frames either: raise it, or hold out groups with --group-by"
     elif not asked:
-        limits = f"the default stays within {MAX_BYTES / 1e9:g} GB and {MAX_SHARE:.0%} of the footage; "
-        yield "", f"{limits if for_fvd else ''}--test-frames {FRAMES_FOR_FVD} asks for more"
+        limits = f"the default stays within {MAX_BYTES / 1e9:g} GB and {MAX_SHARE:.0%} of the footage"
+        yield "", f"{limits}; --test-frames {FRAMES_FOR_FVD} asks for more"
 
 
 def unseen_lines(entry: params.Entry, *, holds_out_videos: bool, num_videos: int) -> Lines:

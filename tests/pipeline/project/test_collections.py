@@ -96,6 +96,12 @@ def test_a_pattern_holds_out_one_of_few_groups_within_the_budget_and_skips_broke
     assert sorted((count, test_frames) for (_, test_frames), count in by_person.items()) == [(3, "all"), (5, 0)]
 
 
+def test_a_quick_dataset_gets_no_advice_on_fvd(capsys):
+    write("walk.mp4", num_frames=120)
+    printed = new(capsys, "--quick")
+    assert "for the default metrics" in printed and "FVD" not in printed and "--test-frames" not in printed
+
+
 def test_test_frames_sets_the_size_of_the_test_split(capsys):
     write(*(f"{name}/{name}{number}.mp4" for name in ("ann", "bob") for number in range(2)), num_frames=120)
     printed = new(capsys, "--group-by '{group}' --test-frames 196")
