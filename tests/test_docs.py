@@ -19,7 +19,7 @@ from tests.support.documents import DOCUMENTS, examples, save_model_of_edges_and
 
 NOT_IN_THE_CODE = re.compile(
     r"(backends|losses|generators)/\w+\.py|.*/farneback\.py"  # files of the reader
-    r"|get_video_params|init_data_params|update_models"  # names in NVIDIA's code
+    r"|get_video_params|init_data_params|update_models|pg_restore"  # names in other programs
     r"|\w+_k"  # keys that the code puts together
 )
 
