@@ -2,6 +2,7 @@
 
 GIVEN_PYTHON := $(PYTHON)
 PYTHON ?= python3
+PYTHON_VERSION := $(shell cat .python-version)
 # With the default shell, Make 3.81 of macOS starts simple commands itself, and ignores the PATH below.
 SHELL := /usr/bin/env bash
 export PATH := $(CURDIR)/.venv/bin:$(PATH)
@@ -38,17 +39,17 @@ ON_DEVICE := $(if $(filter command,$(origin DEVICE)),--device "$(DEVICE)")
 # The pinned uv is preferred. Colab and a fresh Ubuntu lack ensurepip, which its installation needs.
 INSTALL_UV = if test -x .venv/uv/bin/uv; then true; \
 	elif "$(PYTHON)" -c "import ensurepip" 2>/dev/null; then \
-	  "$(PYTHON)" -m venv .venv/uv && .venv/uv/bin/python -m pip install --quiet uv==0.13.9; \
+	  "$(PYTHON)" -m venv .venv/uv && .venv/uv/bin/python -m pip install --quiet uv==0.14.1; \
 	elif command -v uv >/dev/null; then mkdir -p .venv/uv/bin && ln -sf "$$(command -v uv)" .venv/uv/bin/uv; \
 	else echo "error: $(PYTHON) cannot create environments: install uv, or run: sudo apt install python3-venv" >&2; exit 1; fi
 
-install: .venv/installed  ## install Python 3.11 and all packages into .venv; TORCH=cpu leaves out those for GPUs, TORCH=cuda adds them again
+install: .venv/installed  ## install Python and all packages into .venv; TORCH=cpu leaves out those for GPUs, TORCH=cuda adds them again
 
 # uv downloads all packages before it changes any, and checks each hash that the list has.
-.venv/installed: requirements.txt pyproject.toml
-	@echo "installing Python 3.11 and the packages of requirements.txt into .venv (once; sizes: docs/guide/install.md)"
+.venv/installed: requirements.txt pyproject.toml .python-version
+	@echo "installing Python $(PYTHON_VERSION) and the packages of requirements.txt into .venv (once; sizes: docs/guide/install.md)"
 	@$(INSTALL_UV)
-	@test -x .venv/bin/python || .venv/uv/bin/uv venv --quiet --allow-existing --python 3.11 .venv
+	@test -x .venv/bin/python$(PYTHON_VERSION) || .venv/uv/bin/uv venv --quiet --allow-existing --python $(PYTHON_VERSION) .venv
 ifeq ($(WANTED_TORCH),cpu)
 	@awk '/^[a-z]/ { skip = /^(nvidia-|cuda-|triton==)/ } \
 		/^torch(vision)?==/ { skip = 1; $$1 = $$1 "+cpu"; sub(/\\$$/, ""); print } \
@@ -61,6 +62,7 @@ else
 	@rm -f $@
 	@.venv/uv/bin/uv pip install --quiet --python .venv/bin/python --no-deps --editable .
 endif
+	@rm -rf $(filter-out %/python$(PYTHON_VERSION),$(wildcard .venv/lib/python* .venv/bin/python3.*))  # of an earlier Python
 	@vid2vid weights fetch --for sample-street
 	@touch $@
 
@@ -180,7 +182,7 @@ DOCS_VENV ?= .venv/docs
 
 $(DOCS_VENV)/installed: pyproject.toml
 	@$(INSTALL_UV)
-	@.venv/uv/bin/uv venv --quiet --allow-existing --python 3.11 $(DOCS_VENV)
+	@.venv/uv/bin/uv venv --quiet --allow-existing --python $(PYTHON_VERSION) $(DOCS_VENV)
 	@.venv/uv/bin/uv pip install --quiet --python $(DOCS_VENV)/bin/python --group docs
 	@touch $@
 

@@ -56,7 +56,8 @@ def scores(batch_size: int, scale: float) -> list[str]:
 def first_scale() -> dict[str, Any]:
     """Returns the section `train`: one phase of single windows, with the learning rate of the entry's first phase."""
     example = load(paths.PARAMS).example("cityscapes").train
-    train = example.model_dump() | {"earlier_phases": [], "steps": WINDOWS, "window_frames": 3, "sequence_frames": 3}
+    train = example.model_dump()
+    train.update(earlier_phases=[], steps=WINDOWS, window_frames=3, sequence_frames=3)
     train.update(learning_rate=example.phases()[0].learning_rate, decay_from=0.5, decay_stairs=10, norm_groups=1)
     train.update(vgg_weights=None, precision="float32", checkpointing=False)
     train["generator"].update(width=16, blocks=3, downsamplings=2, scales=1)

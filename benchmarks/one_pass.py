@@ -23,8 +23,9 @@ def main(video: str, folder: Path) -> None:
     folder.mkdir()
     with av.open(video) as raw, av.open(str(folder / "frames.mp4"), "w") as copy, (folder / "maps").open("wb") as maps:
         source = raw.streams.video[0]
-        source.codec_context.thread_count = 1
-        encoder: Any = copy.add_stream("libx264", source.average_rate, X264, width=source.width, height=source.height)
+        decoder = source.codec_context
+        decoder.thread_count = 1
+        encoder: Any = copy.add_stream("libx264", source.average_rate, X264, width=decoder.width, height=decoder.height)
         previous, count = None, 0
         for decoded in raw.decode(source):
             yuv: Any = decoded.to_ndarray(format="yuv420p")
@@ -33,7 +34,7 @@ def main(video: str, folder: Path) -> None:
             maps.write(compress(np.packbits(cv2.Canny(luma, 100, 200))))
             quarter = cv2.resize(luma, (decoded.width // 4, decoded.height // 4), interpolation=cv2.INTER_AREA)
             if previous is not None:
-                flow = dis.calc(quarter, previous, None)  # type: ignore[call-overload]
+                flow = dis.calc(quarter, previous, None)
                 maps.write(compress(np.rint(64 * flow).astype(np.int16)))  # in sixteenths of a full-size pixel
             previous, count = quarter, count + 1
         copy.mux(encoder.encode())

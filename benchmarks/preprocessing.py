@@ -59,13 +59,13 @@ class Project:
         self.wall_seconds += time.monotonic() - wall
         return printed.decode()
 
-    def new(self, footage: Path, *options: str, workers: int = 1) -> "Project":
+    def new(self, footage: Path, *options: str, workers: int = 1) -> Project:
         self.python("-m", "pipeline", "new", footage, "--name", "mine", *options)
         with chdir(self.folder):  # a single worker is then the command's own process, so its CPU time is counted
             set_in_params(["machine"], workers=workers, threads=1, stall_seconds=None)
         return self
 
-    def run(self, stage: str = "dataset") -> "Project":
+    def run(self, stage: str = "dataset") -> Project:
         self.python("-m", "pipeline", "run", "mine", "--stage", stage)
         return self
 
@@ -172,7 +172,7 @@ def cityscapes(images: Path, checkout: Path) -> Rows:
     city = Path("raw", TRAIN, "aachen").absolute()
     city.mkdir(parents=True)
     for t, file in enumerate(sorted(images.glob("*.png"))[:SNIPPET]):
-        large = cv2.resize(cv2.imread(str(file)), (2048, 1024), interpolation=cv2.INTER_CUBIC)  # type: ignore[arg-type]
+        large = cv2.resize(cv2.imread(str(file)), (2048, 1024), interpolation=cv2.INTER_CUBIC)
         cv2.imwrite("frame.png", large, [cv2.IMWRITE_PNG_COMPRESSION, 3])
         for number in range(SNIPPETS):
             shutil.copyfile("frame.png", city / f"aachen_{number:06d}_{t:06d}_leftImg8bit.png")

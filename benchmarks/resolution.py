@@ -31,7 +31,7 @@ from itertools import chain, cycle, islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-import av
+import av.filter
 import cv2
 import numpy as np
 import psutil  # type: ignore[import-untyped]

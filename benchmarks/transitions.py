@@ -15,7 +15,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-import av
+import av.filter
 import cv2
 import numpy as np
 from scenedetect import FrameTimecode, detectors  # type: ignore[import-untyped]

@@ -1,6 +1,6 @@
 # An image with the installed package: docker build -f docker/Dockerfile -t vid2vid .
 # For GPUs, add --build-arg GPU=1. Wheels in docker/wheels are installed, too.
-ARG BASE=python:3.11-slim-bookworm
+ARG BASE=python:3.14-slim-trixie
 FROM $BASE
 ARG GPU=
 

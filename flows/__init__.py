@@ -5,5 +5,5 @@ import os
 
 try:
     getpass.getuser()
-except (KeyError, OSError):  # DVC needs a user name, but a container's user id may have none
+except KeyError, OSError:  # DVC needs a user name, but a container's user id may have none
     os.environ["USER"] = str(os.getuid())

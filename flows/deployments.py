@@ -11,7 +11,7 @@ from functools import partial
 from itertools import zip_longest
 from pathlib import Path
 from threading import Thread
-from typing import Any, ParamSpec
+from typing import Any
 
 from prefect import Flow, State, flow
 from prefect.artifacts import create_table_artifact
@@ -26,9 +26,7 @@ from pipeline import paths
 from pipeline.engine.targets import Target, all_up_to
 from pipeline.errors import InputError, with_unit
 from pipeline.params.file import load
-from pipeline.runtime import log
-
-P = ParamSpec("P")
+from pipeline.runtime import log, stop_signals
 
 OUTAGE_SECONDS = 24 * 3600.0
 """How long a run that has ended waits for its server, which must record the end."""
@@ -47,7 +45,7 @@ PARAMETERS = """
 """
 
 
-def _as_flow(function: Callable[P, State[Any]]) -> Flow[P, State[Any]]:
+def _as_flow[**P](function: Callable[P, State[Any]]) -> Flow[P, State[Any]]:
     """Makes a flow, and adds PARAMETERS to its docstring, from which Prefect's form takes their descriptions."""
     summary, _, more_parameters = (function.__doc__ or "").partition("\n\n    Args:\n")
     function.__doc__ = summary + PARAMETERS + more_parameters
@@ -114,6 +112,7 @@ def run_up_to(stages: list[str], dataset: str, path: str | None, **options: Any)
 
     for number in SIGNALS:
         signal.signal(number, cancel)
+    stop_signals.wake_main_thread_on_signals()
     for descriptor in (1, 2):  # stdout and stderr
         Thread(target=_discard_output_once_closed, args=[descriptor], daemon=True).start()
     command = f"the flow run {flow_run.name} of Prefect, {flow_run.id}"

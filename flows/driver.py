@@ -92,7 +92,7 @@ class PreparedRun:
     """In an order in which they can run. Empty if nothing has changed since the same run."""
 
     @cached_property
-    def _recorder(self) -> "Recorder":
+    def _recorder(self) -> Recorder:
         with allocator.fast_imports():
             from flows.dvc_records import Recorder  # a run with nothing to do must not wait for DVC's import
 

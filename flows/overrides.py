@@ -156,7 +156,7 @@ def _get(values: Any, setting: Setting) -> Any:
     try:
         for name in setting:
             values = values[int(name) if isinstance(values, list) else name]
-    except (LookupError, TypeError, ValueError):
+    except LookupError, TypeError, ValueError:
         return ABSENT
     return values
 

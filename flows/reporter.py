@@ -42,7 +42,7 @@ class Reporter(logging.Handler):
         self.is_cancelled = self._is_in_outage = False
 
     @contextmanager
-    def reporting(self, outage_seconds: float = 0.0) -> Iterator["Reporter"]:
+    def reporting(self, outage_seconds: float = 0.0) -> Iterator[Reporter]:
         """After the block, waits this long for a server that is away, unless the run is cancelled."""
         connection.guard()
         thread = Thread(target=copy_context().run, args=[self._report_until_ended], daemon=True)

@@ -92,7 +92,7 @@ def _run_up_to(targets: list[Target], to_continue: str, *, allow_training: bool)
                     command_runs.run_stages(scheduler)
                 else:
                     scheduler.run()
-        except (KeyboardInterrupt, SystemExit):
+        except KeyboardInterrupt, SystemExit:
             log.write(logging.INFO, f"Interrupted; finished work is kept. To continue, run {to_continue}.", "stderr")
             raise
     if scheduler.has_succeeded and is_unused(*targets[0], prepared.all_params):

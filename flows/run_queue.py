@@ -15,7 +15,6 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, suppre
 from dataclasses import asdict, dataclass
 from math import inf
 from pathlib import Path
-from typing import TypeVar
 from urllib.parse import quote
 
 import psutil  # type: ignore[import-untyped]
@@ -23,7 +22,6 @@ import psutil  # type: ignore[import-untyped]
 from flows.stage_locks import DVC_TMP, Busy, file_lock, is_locked
 from pipeline import params, paths
 
-T = TypeVar("T")
 OnWait = Callable[[str], None]
 """Is called with what a run waits for, and with an empty string afterwards."""
 
@@ -83,7 +81,7 @@ def has_ticket(flow_run: str) -> bool:
     return False
 
 
-def when_free(attempt: Callable[[], T], on_wait: OnWait | None) -> T:
+def when_free[T](attempt: Callable[[], T], on_wait: OnWait | None) -> T:
     """Repeats `attempt` for as long as it raises Busy. Without `on_wait`, there is one attempt."""
     if not on_wait:
         return attempt()

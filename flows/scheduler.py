@@ -36,7 +36,7 @@ class StageEnding(NamedTuple):
     summary: StageSummary | None = None
 
     @classmethod
-    def of(cls, summary: StageSummary | None, why: str = "") -> "StageEnding":
+    def of(cls, summary: StageSummary | None, why: str = "") -> StageEnding:
         if summary and summary.failed:
             return cls("failed", "\n".join(summary.errors().splitlines()[-MAX_ERROR_LINES:]), summary)
         return cls("ran" if summary and (summary.computed or summary.bad_footage) else "unchanged", why, summary)

@@ -93,7 +93,7 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
                 return 0
     except InputError as error:
         problem = str(error)
-    except (KeyboardInterrupt, SystemExit):
+    except KeyboardInterrupt, SystemExit:
         restore = f"; `dvc checkout {_dvc_name(target)}` brings the earlier output back" if is_under_dvc else ""
         log.write(logging.INFO, f"{target}: interrupted; finished work is kept{restore}", "stderr")
         raise
@@ -165,7 +165,7 @@ def _ending_together() -> Iterator[None]:
             yield
 
 
-def _run_in_flow(target: Target) -> "StageSummary":
+def _run_in_flow(target: Target) -> StageSummary:
     """Runs the stage as a flow run, if a server answers. The stages of one DVC command share a tag."""
     with allocator.fast_imports():
         from pipeline.engine.workers.dispatch import Observer
@@ -186,7 +186,7 @@ def _run_in_flow(target: Target) -> "StageSummary":
     return run()  # a flow run has left its result in the cache
 
 
-def run_and_report(target: Target, observer: "Observer", *, is_checked: bool = False) -> "StageSummary":
+def run_and_report(target: Target, observer: Observer, *, is_checked: bool = False) -> StageSummary:
     """Runs a stage, and prints its summary and its errors."""
     with allocator.fast_imports():
         from pipeline.engine import run_log, runner
@@ -259,7 +259,7 @@ def _restore_output(target: Target) -> bool:
     return has_output
 
 
-def forecast(target: Target) -> "StageForecast":
+def forecast(target: Target) -> StageForecast:
     """Returns what a run would do at this stage, with the raw files of the last scan."""
     from pipeline.engine.dry_run import DryRun, StageForecast
     from pipeline.preprocessing.clips import raw_files

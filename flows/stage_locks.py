@@ -55,7 +55,7 @@ class Claim(NamedTuple):
         """Whether a run of vid2vid has made it, and not a command of DVC."""
         return self.cmd.startswith(OWN_COMMAND)
 
-    def conflicts_with(self, other: "Claim") -> bool:
+    def conflicts_with(self, other: Claim) -> bool:
         overlap = Path(self.path).is_relative_to(other.path) or Path(other.path).is_relative_to(self.path)
         return overlap and "write" in (self.mode, other.mode)
 

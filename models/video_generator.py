@@ -27,7 +27,7 @@ class State:
 
     past: tuple[Float[Tensor, "b ..."], ...] | None
 
-    def detached(self) -> "State":
+    def detached(self) -> State:
         return State(None if self.past is None else tuple(frames.detach() for frames in self.past))
 
 
@@ -45,13 +45,13 @@ class Generated:
     """Predicted maps, from a network that sees only those of the past."""
 
     @classmethod
-    def from_frames(cls, frames: Sequence[GeneratedFrame], state: State) -> "Generated":
+    def from_frames(cls, frames: Sequence[GeneratedFrame], state: State) -> Generated:
         """Stacks single frames along the time axis."""
         fields = {name: torch.stack([getattr(frame, name) for frame in frames], dim=1) for name in vars(frames[0])}
         return cls(**fields, state=state)
 
     @classmethod
-    def without_warping(cls, frames: Float[Tensor, "b t 3 h w"]) -> "Generated":
+    def without_warping(cls, frames: Float[Tensor, "b t 3 h w"]) -> Generated:
         """Wraps the frames of a network that neither warps nor keeps a state: the flow is 0, and the mask 1."""
         return cls(frames, frames, torch.zeros_like(frames[:, :, :2]), torch.ones_like(frames[:, :, :1]), State(None))
 
@@ -59,14 +59,14 @@ class Generated:
         """Returns the tensors that gradients can reach, by the name of their field."""
         return {name: value for name, value in vars(self).items() if isinstance(value, Tensor) and value.requires_grad}
 
-    def cut(self) -> "Generated":
+    def cut(self) -> Generated:
         """Returns the same frames without the graph that made them. They collect their gradients, for `backward`."""
         fields: dict[str, Any] = {
             name: tensor.detach().requires_grad_() for name, tensor in self.with_gradients().items()
         }
         return replace(self, **fields)
 
-    def backward(self, collected: "Generated") -> None:
+    def backward(self, collected: Generated) -> None:
         """Adds to the gradients of the generator. `collected` is the result of `cut`."""
         pairs = [
             (getattr(self, name), tensor.grad)

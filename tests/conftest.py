@@ -136,7 +136,7 @@ def serve() -> Iterator[object]:
     """Returns a function that serves an application and returns its address."""
     servers = []
 
-    def start(served: "Starlette") -> str:
+    def start(served: Starlette) -> str:
         listener = socket.create_server(("127.0.0.1", 0))
         server = uvicorn.Server(uvicorn.Config(served, log_level="error"))
         thread = Thread(target=server.run, args=[[listener]])
@@ -151,7 +151,7 @@ def serve() -> Iterator[object]:
 
 
 @pytest.fixture(scope="module")
-def chromium() -> Iterator["Browser"]:
+def chromium() -> Iterator[Browser]:
     """The installed Chromium, without a window.
 
     It is closed after each module, because asyncio.run() fails in this thread while Playwright's event loop runs.

@@ -77,7 +77,7 @@ class ClockEvent:
     def synchronize(self) -> None:
         assert self.time
 
-    def elapsed_time(self, end: "ClockEvent") -> float:
+    def elapsed_time(self, end: ClockEvent) -> float:
         assert self.has_timing and end.has_timing
         return 1000 * (end.time - self.time)
 

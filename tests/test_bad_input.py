@@ -135,7 +135,7 @@ def test_a_count_may_have_an_exponent():
 def test_new_refuses_a_video_with_huge_frames():
     with av.open("huge.avi", "w") as container:  # only the header says so, which saves seconds
         stream = container.add_stream("mjpeg", rate=10, width=16_000, height=16_000)
-        stream.pix_fmt = "yuvj420p"
+        stream.codec_context.pix_fmt = "yuvj420p"
         container.start_encoding()
         packet = av.Packet(bytes(100))
         packet.stream, packet.pts, packet.dts = stream, 0, 0

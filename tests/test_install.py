@@ -73,7 +73,8 @@ def installed() -> dict[str, str]:
 def make(tmp_path, monkeypatch):
     """Returns a function that runs make in a project with the real Makefile and an empty .venv."""
     monkeypatch.chdir(tmp_path)
-    shutil.copy(REPOSITORY / "Makefile", ".")
+    for name in ("Makefile", ".python-version"):
+        shutil.copy(REPOSITORY / name, ".")
     Path("pyproject.toml").write_text('[build-system]\nrequires = []\nbuild-backend = "own"\nbackend-path = ["."]\n')
     Path("own.py").write_text(BACKEND)
     wheel(tmp_path, "project", "1.0")
@@ -111,6 +112,16 @@ def test_cpu_builds_stay_until_cuda_is_asked_for(make):
     make("install", "TORCH=cuda")
     assert installed() == CUDA | {"torch": "2.1"}
     assert "installing" not in make("demo")
+
+
+def test_an_environment_of_an_earlier_python_is_replaced_and_keeps_its_cpu_builds(make):
+    make("install", "TORCH=cpu")
+    python = f"python{Path('.python-version').read_text().strip()}"
+    for folder in ("bin", "lib"):
+        Path(".venv", folder, python).rename(f".venv/{folder}/python3.11")
+    Path(".python-version").touch()
+    make("install", UV_PYTHON_SEARCH_PATH=f"{sys.base_prefix}/bin")
+    assert installed() == CPU and Path(".venv/lib", python).is_dir()
 
 
 def test_a_failed_download_changes_nothing(make):

@@ -74,6 +74,18 @@ FOLLOWED_OUTLINE = 20.0
 Without AVX-512, their background differs by 0.6 levels, and their frames by 0.2."""
 LAST_FLOW_LOSS = 15.0
 """The same for the training of `base`. On another processor, its one optical flow loss differs by 2.2 %."""
+OPENCV_4_FLOW = 4.0
+"""The same for optical flow, which was stored with OpenCV 4. That rounds positions to 1/32 pixel when it warps."""
+OPENCV_4 = {
+    ("0.2.0-edit", "train"): 20.0,
+    ("0.2.0-portrait", "synthesize"): 2.0,
+    ("0.9.0-fine", "segmentation_model"): 40.0,
+    ("0.12.0-colours", "train"): 25.0,
+    ("0.15.0-reference", "dataset"): OPENCV_4_FLOW,
+    ("0.15.0-reference", "train"): 15.0,
+    ("0.15.0-reference", "synthesize"): OPENCV_4_FLOW,
+}
+"""The same for other stages that warp images or enlarge labels."""
 ATTRIBUTES = ("first_frame", "box", "keys", "stays", "coverage")
 """Attributes of array files that are results. Most others say how the file was made."""
 NO_RESULTS = (provenance.FILE, "remarks.txt", "warnings.txt")
@@ -129,6 +141,7 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
         slack = FOLLOWED_OUTLINE
     if (stored, stage) == (BASE, "train"):
         slack = LAST_FLOW_LOSS
+    slack = OPENCV_4_FLOW if stage == "optical_flow" else OPENCV_4.get((str(stored), stage), slack)
     written_by_runner = [paths.manifest(folder), folder / captions.FILE, folder / paths.EXTRA_MAPS]
     written_by_runner += [paths.all_clips(folder), paths.left_out(folder)]
     written_by_runner += folder.glob(f"*/{extra.FILE}")
@@ -243,7 +256,7 @@ def test_an_exported_custom_generator_gives_the_stored_frames(project):
         for stage in ("clips", "synthesize")
     )
     model = vid2vid.load("exported", generator="generators/recurrent.py")
-    assert_close(np.array(list(model.translate(real))), stored, "rgb")
+    assert_close(np.array(list(model.translate(real))), stored, "rgb", slack=OPENCV_4_FLOW)
 
 
 @pytest.mark.slow
@@ -287,7 +300,9 @@ def test_the_export_of_a_typed_entry_gives_the_stored_frames():
         read_arrays(TYPED.folder / paths.stage(TYPED.name, stage) / "second_000000/frames.zip")["rgb"]
         for stage in ("clips", "synthesize")
     )
-    assert_close(np.array(list(vid2vid.load(TYPED.folder / "exported").translate(real))), stored, "rgb")
+    assert_close(
+        np.array(list(vid2vid.load(TYPED.folder / "exported").translate(real))), stored, "rgb", slack=OPENCV_4_FLOW
+    )
 
 
 @pytest.mark.slow
@@ -297,7 +312,7 @@ def test_an_exported_reference_model_gives_the_stored_frames():
         for stage in ("clips", "synthesize")
     )
     model = vid2vid.load(REFERENCE.folder / "exported").with_reference(real[0])
-    assert_close(np.array(list(model.translate(real))), stored, "rgb")
+    assert_close(np.array(list(model.translate(real))), stored, "rgb", slack=OPENCV_4_FLOW)
 
 
 @pytest.mark.slow
@@ -399,7 +414,9 @@ READERS = {
 
 def assert_close(new: Any, old: Any, name: str, *, slack: float = 1.0) -> None:
     """Processors round differently, which can change single pixels and weights a little."""
-    if isinstance(old, dict):
+    if isinstance(old, dict) and "deviations" in old:  # other Gaussians can make the same mixture
+        assert_close(moments(new), moments(old), name)
+    elif isinstance(old, dict):
         for key in old:
             assert_close(new[key], old[key], f"{name}: {key}", slack=slack)
     elif isinstance(old, list | np.ndarray) and np.asarray(old).dtype.kind in "fiub" and np.size(old):
@@ -414,6 +431,13 @@ def assert_close(new: Any, old: Any, name: str, *, slack: float = 1.0) -> None:
             assert_close(one, other, f"{name}: {number}", slack=slack)
     else:
         assert new == (pytest.approx(old, rel=0.02, abs=1e-3) if isinstance(old, float) else old), name
+
+
+def moments(mixture: dict[str, list]) -> np.ndarray:
+    """Returns the mean and the standard deviation of a mixture of Gaussians."""
+    weights, means, deviations = (np.array(mixture[key]) for key in ("weights", "means", "deviations"))
+    mean = weights @ means
+    return np.array([mean, np.sqrt(weights @ (deviations**2 + (means - mean) ** 2))])
 
 
 def tolerance(old: np.ndarray, name: str) -> float:

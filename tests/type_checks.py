@@ -5,6 +5,7 @@ call. Most functions get a faster decorator here. It prepares one check, at the 
 """
 
 import inspect
+from annotationlib import Format, get_annotations
 from collections.abc import Callable, Collection
 from dataclasses import is_dataclass
 from functools import cache, partial, wraps
@@ -51,6 +52,8 @@ def _checked(function: Any, typechecker: Callable) -> Any:
         return function
     hints = _simple_hints(function)
     if hints is None:
+        if inspect.isfunction(function):  # jaxtyping would evaluate a name that is defined only later
+            function.__annotations__ = get_annotations(function, format=Format.FORWARDREF)
         return jaxtyped(function, typechecker=typechecker)
     if all(hint is object for hint in hints.values()):  # nothing to check
         return function
@@ -97,10 +100,11 @@ def _with_checks(function: Any, typechecker: Callable) -> Callable:
     if key not in _checks:
         cells = tuple(CellType() for _ in function.__closure__ or ())  # empty, so that no variable is kept alive
         copy = FunctionType(function.__code__, function.__globals__, closure=cells)
-        copy.__annotations__ = function.__annotations__
         copy.__qualname__ = function.__qualname__
         # beartype would check the arguments of a generator only at its first item
-        _checks[key] = typechecker(wraps(copy)(lambda *args, **kwargs: None))
+        plain = wraps(copy)(lambda *args, **kwargs: None)
+        plain.__annotations__ = copy.__annotations__ = function.__annotations__
+        _checks[key] = typechecker(plain)
     if _checks[key].__code__.co_name == "<lambda>":  # beartype has found nothing to check
         return function
     return partial(_checks[key], __beartype_func=function)  # the function that beartype's wrapper calls

@@ -24,7 +24,7 @@ jobs:
       - uses: actions/setup-python@v5
         id: python
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - name: Cache the installation
         uses: actions/cache@v4
         with:
@@ -59,7 +59,7 @@ jobs:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - name: Cache the weights
         uses: actions/cache@v4
         with:

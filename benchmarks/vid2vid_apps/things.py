@@ -42,7 +42,7 @@ class Case:
     masks: list[np.ndarray]
     marked: int = 0
 
-    def first(self, count: int) -> "Case":
+    def first(self, count: int) -> Case:
         return replace(self, frames=self.frames[:count], masks=self.masks[:count])
 
 

@@ -37,7 +37,7 @@ class Branch:
     remote_ref: str
 
     @classmethod
-    def current(cls) -> "Branch":
+    def current(cls) -> Branch:
         """Raises InputError if a commit could not be made or pushed."""
         name = git(
             "symbolic-ref", "-q", "--short", "HEAD", problem="a synced run needs a branch: run `git switch NAME`"

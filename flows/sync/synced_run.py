@@ -42,7 +42,7 @@ PUSH_ATTEMPTS = 3
 @contextmanager
 def synced(
     targets: list[Target], call: Callable[[str, Callable[[], None]], None] = lambda _name, work: work()
-) -> Iterator["SyncedRun"]:
+) -> Iterator[SyncedRun]:
     """Pulls, or resumes an unfinished run. The block runs the stages and sets `result`. A success is pushed.
 
     After a failure, the next run pulls again, because the fix may be a new commit or other footage.

@@ -7,15 +7,12 @@ import subprocess
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import TypeVar
 
 import psutil  # type: ignore[import-untyped]
 
 from flows import environment
 from pipeline.errors import InputError
 from pipeline.runtime import log
-
-T = TypeVar("T")
 
 NO_PROMPTS = {"GIT_TERMINAL_PROMPT": "0", "SSH_ASKPASS": "", "SSH_ASKPASS_REQUIRE": "never", "GCM_INTERACTIVE": "never"}
 """GIT_ASKPASS and core.askPass stay in effect, because workers use them to supply a token."""
@@ -49,7 +46,7 @@ def without_credentials(text: str) -> str:
     return re.sub(r"(://[^\s?]*)\?[^\s']*", r"\1", text)
 
 
-def with_retries(transfer: Callable[[], T]) -> T:
+def with_retries[T](transfer: Callable[[], T]) -> T:
     """Calls `transfer`, and again after a network failure. Converts any InputError to a SyncError.
 
     A library such as `tenacity` would need NETWORK_FAILURE, too: git's exit status does not tell the cause.

@@ -2,11 +2,11 @@
 
 import argparse
 from importlib import import_module
-from typing import Any, TypeAlias
+from typing import Any
 
 from pipeline.runtime import allocator
 
-Commands: TypeAlias = Any
+type Commands = Any
 """What `ArgumentParser.add_subparsers` returns. Its class is private."""
 
 PALETTE_HELP = (

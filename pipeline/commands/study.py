@@ -112,7 +112,7 @@ def read(files: Sequence[Path]) -> pd.DataFrame:
 def _read_csv(path: Path) -> pd.DataFrame:
     rows = tables.read(path, ("pair", "clip", "a", "b"), ("person", "pair", "answer"), tuple(MTURK_COLUMNS))
     table = pd.DataFrame(rows).rename(columns=MTURK_COLUMNS)
-    return table[table["AssignmentStatus"] != "Rejected"] if "AssignmentStatus" in table else table
+    return table.query("AssignmentStatus != 'Rejected'") if "AssignmentStatus" in table else table
 
 
 def preferences(votes: pd.DataFrame) -> pd.DataFrame:

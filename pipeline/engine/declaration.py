@@ -115,7 +115,7 @@ class Stage:
         newest = version or self.version
         return max(number for number in range(1, newest + 1) if number not in skipped)
 
-    def for_application(self, application: Application | None) -> "Stage":
+    def for_application(self, application: Application | None) -> Stage:
         """Returns the stage with the application's overrides applied."""
         stage = replace(self, function=applications.hook_name(application, self.name) or self.function)
         traits = applications.traits(application)

@@ -37,7 +37,7 @@ class Upstream:
     """The sequences of a trial. None = all that the raw files have."""
 
     @classmethod
-    def read(cls, stage: Stage, dataset: str, folders: dict[str, Path]) -> "Upstream":
+    def read(cls, stage: Stage, dataset: str, folders: dict[str, Path]) -> Upstream:
         """Reads the manifests and the hashes of own labels. Raises InputError if a folder has no manifest."""
         manifests = {name: manifest.read(folder) for name, folder in folders.items()}
         own_labels = raw_files.read_own_labels(dataset) if Need.OWN_LABELS in stage.needs else {}

@@ -30,7 +30,7 @@ class Target(NamedTuple):
             return False
         return bool(yaml_file.read(file)["stages"].get(self.stage, {}).get("do", {}).get("frozen"))
 
-    def reads(self, all_params: Params) -> list["Target"]:
+    def reads(self, all_params: Params) -> list[Target]:
         """Returns the targets whose outputs it reads. The segmentation model may be that of another dataset."""
         stage, entry = STAGES[self.stage], all_params.entry(self.dataset)
         names = stage.reads() + stage.models(entry)

@@ -1,6 +1,6 @@
 """Scores of single frames and of pairs of frames. Colours are scaled to [0, 1] before they are compared."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from functools import partial
 
 import cv2
@@ -64,30 +64,13 @@ def warping_errors(
     num_values = 3 * cv2.countNonZero(confident)
     if not num_values:
         return []
-    warp = _warp_function(stored_flow.as_float32(optical_flow))
+    points = stored_flow.as_float32(optical_flow) + warping.pixel_grid(*optical_flow.shape[:2])
+    warp = partial(warping.sample_at, points=points)
     sums = (
         cv2.norm(frame.astype(np.float32), warp(earlier.astype(np.float32)), cv2.NORM_L2SQR, confident)
         for frame, earlier in pairs
     )
     return [total / num_values / 255**2 for total in sums]
-
-
-def _warp_function(flow: warping.Flow) -> Callable[[np.ndarray], np.ndarray]:
-    """Returns a function that warps an image by this flow.
-
-    OpenCV is faster than torch, but rounds positions to 1/32 pixel. That is exact for flow as it is stored.
-    """
-    steps = flow * cv2.INTER_TAB_SIZE
-    if np.array_equal(steps, np.rint(steps)):
-        return partial(warping.sample_at, points=flow + warping.pixel_grid(*flow.shape[:2]))
-    import torch  # slow, and the scores of an edit do without it
-
-    from models.warp import warp
-
-    def as_batch(image: np.ndarray) -> torch.Tensor:
-        return torch.from_numpy(image).movedim(-1, 0)[None]
-
-    return lambda image: cv2.merge(list(warp(as_batch(image), as_batch(flow))[0].numpy()))
 
 
 def shrink_frame(frame: Picture) -> Picture:

@@ -74,5 +74,5 @@ class FeatureCloud:
     def add(self, features: Features) -> None:
         self._at_positions.append(features[self.LAYER].movedim(1, -1).flatten(0, 2).cpu().numpy())
 
-    def distance_to(self, real: "FeatureCloud") -> float | None:
+    def distance_to(self, real: FeatureCloud) -> float | None:
         return relative_frechet_distance(real._at_positions, self._at_positions)

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from math import prod
 from pathlib import Path
-from typing import Any, ClassVar, NamedTuple, TypeVar
+from typing import Any, ClassVar, NamedTuple
 
 import numpy as np
 from jaxtyping import UInt8
@@ -16,8 +16,6 @@ from pipeline.io import arrays
 from pipeline.io.split_table import read_index
 from pipeline.params.metrics import REAL, WARPED_REFERENCE
 from pipeline.runtime.progress import track
-
-T = TypeVar("T")
 
 SLOW_CLIP = 20_000_000
 """With more values in its frames, each video of a clip takes seconds."""
@@ -108,7 +106,7 @@ class Comparison:
     def videos(self) -> Mapping[str, ReadFrame]:
         return self.open_videos(self.clip)
 
-    def track(self, items: Sequence[T], title: str) -> Iterator[T]:
+    def track[T](self, items: Sequence[T], title: str) -> Iterator[T]:
         """Shows the progress if the clip is large."""
         is_slow = 3 * prod(self.clip.size) * len(self.clip.times) > SLOW_CLIP
         return track(items, f"{title} of {self.clip.name}" if is_slow else "", len(items))

@@ -33,7 +33,7 @@ class Appearances:
         frames: Iterable[tuple[UInt8[np.ndarray, "h w"], UInt16[np.ndarray, "h w"]]],
         seed: int,
         classes: dict[int, int] | None = None,
-    ) -> "Appearances":
+    ) -> Appearances:
         """Draws features for each instance from the mixture of its class.
 
         `frames`: the labels and instances of a video, or of a segment.

@@ -3,7 +3,6 @@
 docs/guide/custom-code.md states the contract that this module checks.
 """
 
-import inspect
 import random
 import re
 from collections.abc import Callable, Iterator
@@ -277,8 +276,8 @@ def _build(file: Path, map_channels: int, options: dict[str, Any], seed: int) ->
 def _declares_reference(generator: CustomGenerator, method: str) -> bool:
     """Returns whether a method gets the argument `reference`. Raises InputError if it is required but missing."""
     try:
-        parameter = inspect.signature(getattr(generator.module, method)).parameters["reference"]
-    except (AttributeError, KeyError, ValueError):  # a TorchScript module has no signature
+        parameter = user_code.signature_of(getattr(generator.module, method)).parameters["reference"]
+    except AttributeError, KeyError, ValueError:  # a TorchScript module has no signature
         return False
     if not generator.takes_reference and parameter.default is parameter.empty:
         raise InputError(

@@ -59,7 +59,7 @@ class ExampleMaps:
         np.savez_compressed(folder / FILE, **values)
 
     @classmethod
-    def load(cls, folder: Path) -> "ExampleMaps":
+    def load(cls, folder: Path) -> ExampleMaps:
         with as_input_error(f"{folder / FILE} is damaged"), np.load(folder / FILE) as file:
             arrays = dict(file)
         objects = {name.removeprefix(OBJECTS): arrays.pop(name) for name in list(arrays) if name.startswith(OBJECTS)}

@@ -67,7 +67,7 @@ class ModelFolder:
     """The code of a custom generator, as the user or params.yaml names it."""
 
     @classmethod
-    def find(cls, model: str | Path) -> "ModelFolder":
+    def find(cls, model: str | Path) -> ModelFolder:
         """Finds the files of `model`: a dataset, a folder, or hf:OWNER/MODEL."""
         model = Path(model).expanduser() if str(model).startswith("~") else model
         path = Path(model)
@@ -92,11 +92,11 @@ class ModelFolder:
         return cls(name, networks, None)
 
     @classmethod
-    def of_dataset(cls, name: str, networks: Path, step: int | None = None) -> "ModelFolder":
+    def of_dataset(cls, name: str, networks: Path, step: int | None = None) -> ModelFolder:
         entry = _stored_settings(name, load(paths.PARAMS).entry(name))
         return cls(name, networks, entry, step, entry.train.generator.path)
 
-    def with_generator_file(self, file: Path | None) -> "ModelFolder":
+    def with_generator_file(self, file: Path | None) -> ModelFolder:
         return replace(self, generator_file=file or self.generator_file)
 
     def limits(self) -> Iterator[str]:
@@ -255,7 +255,7 @@ class ModelFolder:
             )
         if statistics:
             with outputs.replacing(out / STATISTICS_FILE) as file:
-                np.savez_compressed(file, **statistics)  # type: ignore[arg-type]
+                np.savez_compressed(file, **statistics)
         if kind.palette and self.labeller.is_file():
             with outputs.replacing(out / LABELLER) as file:
                 shutil.copyfile(self.labeller, file)

@@ -9,7 +9,7 @@ from copy import copy
 from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import numpy as np
 
@@ -26,8 +26,6 @@ if TYPE_CHECKING:
     from pipeline.inference.generator import TrainedGenerator
 
 GivenMaps = Iterable[Mapping[str, np.ndarray] | np.ndarray] | Mapping[str, Iterable[np.ndarray]]
-
-AnyModel = TypeVar("AnyModel", bound="Model")
 
 
 @dataclass(frozen=True)
@@ -72,7 +70,7 @@ class Model(ABC):
         return self.model_type
 
     @cached_property
-    def generator(self) -> "TrainedGenerator":
+    def generator(self) -> TrainedGenerator:
         from pipeline.inference.generator import TrainedGenerator  # imports torch
 
         return TrainedGenerator(self.folder.networks, self.device, self.folder.generator_file)
@@ -93,7 +91,7 @@ class Model(ABC):
     def __repr__(self) -> str:
         return f"<model {self.name}: {self.kind} to video>"
 
-    def with_reference(self: AnyModel, reference: GivenReference) -> AnyModel:
+    def with_reference[M: Model](self: M, reference: GivenReference) -> M:
         """Returns a model whose videos look like this frame. It must have been trained with `new --reference`.
 
         `reference` shows the first frame: an RGB array, or an image file.

@@ -36,7 +36,7 @@ class Photograph:
     points: Points
 
     @classmethod
-    def find(cls, rgb: Picture, name: str, preprocessing: Preprocessing, device: str) -> "Photograph":
+    def find(cls, rgb: Picture, name: str, preprocessing: Preprocessing, device: str) -> Photograph:
         """Scales the image, or crops it to the face. Raises InputError unless it shows exactly one person."""
         height, width = rgb.shape[:2]
         size = Condition().frame_size(width / height, preprocessing)

@@ -27,7 +27,7 @@ from pipeline.vision.boxes import Box
 class PhotographModel(MapModel):
     _photograph: Photograph | None = None
 
-    def with_reference(self, reference: GivenReference) -> "PhotographModel":
+    def with_reference(self, reference: GivenReference) -> PhotographModel:
         guided = super().with_reference(reference)
         references = guided.reference_frames
         if len(references.images) > 1:

@@ -10,7 +10,6 @@ from dataclasses import dataclass, replace
 from itertools import chain, count, islice
 from math import ceil
 from pathlib import Path
-from typing import TypeVar
 
 import numpy as np
 
@@ -29,8 +28,6 @@ from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime.progress import Bar, transient_bars
 from pipeline.vision.frame_gaps import has_all_points
-
-T = TypeVar("T")
 
 OVERLAP = 4
 PERSON_OVERLAP = 16
@@ -115,7 +112,7 @@ class SegmentExtractor:
         maps = find_maps(clip.folder, self.preprocessing, self.labeller, self.device)
         return eyes.read_points(maps.files()["edges"], clip.own)
 
-    def _first_pass(self, title: str, detect: Callable[[SegmentClip], T]) -> list[T]:
+    def _first_pass[T](self, title: str, detect: Callable[[SegmentClip], T]) -> list[T]:
         """Returns the result for each segment. Each is saved, so that the pass resumes."""
         results: list[T] = []
         while self.work.has(f"keypoints-{len(results)}"):

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from itertools import groupby
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 import torch
@@ -27,8 +27,6 @@ from pipeline.preprocessing.pose_tracking import DetectedPerson, Detections
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.progress import notice
 from pipeline.vision.boxes import Box
-
-T = TypeVar("T")
 
 SEGMENT_FRAMES = 120
 """A multiple of the keyframe interval, and of the usual batch sizes."""
@@ -94,7 +92,7 @@ class WorkFolder:
         with torch.serialization.safe_globals(SAVED_TYPES):
             return torch_files.read_state(self.path / f"{name}.pt")[name]
 
-    def remember(self, name: str, compute: Callable[[], T]) -> T:
+    def remember[T](self, name: str, compute: Callable[[], T]) -> T:
         """Returns the saved value. If there is none, computes and saves it first."""
         if not self.has(name):
             self.save(name, compute())

@@ -53,7 +53,7 @@ class ActiveReference:
     """Whether the last frame got the `clear` motion."""
 
     @classmethod
-    def begin(cls, image: Picture, first: Outline, kind: MapKind) -> "ActiveReference":
+    def begin(cls, image: Picture, first: Outline, kind: MapKind) -> ActiveReference:
         """Starts tracking. If the first frame is faint, as in a fade-in, the reference's own edges are used."""
         own = outline({"edge": canny.build()(image)}, kind) if kind.has(EdgeCondition) else first
         clear = MapTracker()

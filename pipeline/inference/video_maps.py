@@ -7,7 +7,7 @@ from fractions import Fraction
 from functools import partial
 from itertools import count, islice
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -28,7 +28,6 @@ from pipeline.preprocessing.conditions.preprocessing import CHANGED, Preprocessi
 from pipeline.runtime.progress import notice, track_frames
 from pipeline.vision.boxes import Box
 
-T = TypeVar("T")
 Remember = Callable[[str, Callable[[], Any]], Any]
 """Takes a name and a function. Returns the function's result, which an interrupted run may have saved."""
 
@@ -36,7 +35,9 @@ CUT_CONTEXT = LONGEST + 1
 """Whether a frame follows a cut depends on this many frames before it."""
 
 
-def mark_cuts(read: Callable[[int], Iterable[T]], start: int, draw: Callable[[T], Picture]) -> Iterator[tuple[T, bool]]:
+def mark_cuts[T](
+    read: Callable[[int], Iterable[T]], start: int, draw: Callable[[T], Picture]
+) -> Iterator[tuple[T, bool]]:
     """Yields each frame from `start` on, and whether it follows a cut. `read` yields the frames from a number on."""
     first = max(0, start - CUT_CONTEXT)
     waiting = deque[T]()  # itertools.tee would hold dozens of frames

@@ -130,7 +130,7 @@ def write(path: Path, attributes: dict[str, Any], **values: Iterable[np.ndarray]
                 writer.append(name, frame)
 
 
-def reading(path: Path) -> "ArrayFile":
+def reading(path: Path) -> ArrayFile:
     """Opens a file. Frames are read when they are accessed. Open files are cached."""
     try:
         state = path.stat()
@@ -158,7 +158,7 @@ def close_files() -> None:
 
 
 @lru_cache(maxsize=128)  # macOS allows a process 256 open files
-def _open_cached(path: Path, inode: int, mtime_ns: int, process: int) -> "ArrayFile":
+def _open_cached(path: Path, inode: int, mtime_ns: int, process: int) -> ArrayFile:
     """Opens the file again after a fork, because processes would share the position in the file."""
     with as_input_error(f"{path}: is not a readable array file"):
         return ArrayFile(path)
@@ -184,7 +184,7 @@ class ArrayFile:
         if size := self.attributes.pop("upscale_to", None):
             self._arrays = {name: _upscaled(view, *size) for name, view in self._arrays.items()}
 
-    def __getitem__(self, name: str) -> "ArrayView":
+    def __getitem__(self, name: str) -> ArrayView:
         if name not in self._arrays:
             raise InputError(f"{self._path}: has no array {name}; there are {', '.join(self.names()) or 'none'}")
         return self._arrays[name]
@@ -200,7 +200,7 @@ class ArrayFile:
         view = self[name]
         return (view[first : first + size] for first in range(0, len(view), size))
 
-    def _array_view(self, name: str) -> "ArrayView":
+    def _array_view(self, name: str) -> ArrayView:
         metadata = json.loads(self._zip.read(f"{name}/zarr.json"))
         read_into = partial(_read_chunk, self._zip, name)
         return ArrayView(tuple(metadata["shape"]), np.dtype(metadata["data_type"]), read_into)
@@ -226,7 +226,7 @@ def read_flow(file: ArrayFile, stride: int, frames: Sequence[int]) -> np.ndarray
     return _upscaled(file[f"{COARSE}{stride}"], width, height).take(frames)
 
 
-def _upscaled(stored: "ArrayView", width: int, height: int) -> "ArrayView":
+def _upscaled(stored: ArrayView, width: int, height: int) -> ArrayView:
     from pipeline.io.stored_flow import resize  # slow to import
 
     def read_into(t: int, frame: np.ndarray) -> None:
@@ -277,7 +277,7 @@ class ArrayView:
         heartbeat()
         return np.stack([self.read_small(range(len(self))[t], size) for t in frames])
 
-    def take_for_regions(self, frames: Sequence[int], regions: Sequence["Region"]) -> np.ndarray:
+    def take_for_regions(self, frames: Sequence[int], regions: Sequence[Region]) -> np.ndarray:
         """Reads frames of which the caller needs only these regions. Other pixels may be 0."""
         if not (self.read_regions and regions):
             return self.take(frames)

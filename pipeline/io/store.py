@@ -225,7 +225,7 @@ def file_size(file: str) -> int | None:
     """
     try:
         return os.stat(file).st_size  # noqa: PTH116
-    except (FileNotFoundError, NotADirectoryError):
+    except FileNotFoundError, NotADirectoryError:
         return None
 
 

@@ -32,9 +32,9 @@ def shrink(flow: Float32[np.ndarray, "h w 2"]) -> Float32[np.ndarray, "_ _ 2"]:
 
 
 def as_float16(flow: Float32[np.ndarray, "h w 2"]) -> Float16[np.ndarray, "h w 2"]:
-    """Converts to float16. Gives the same values as NumPy, several times as fast."""
-    return cv2.convertFp16(flow).view(np.float16)
+    """Gives the same values as `astype`, but faster. Adding 0 would lose the sign of -0."""
+    return cv2.subtract(flow, 0, dtype=cv2.CV_16F)
 
 
 def as_float32(flow: Float[np.ndarray, "h w 2"]) -> Float32[np.ndarray, "h w 2"]:
-    return cv2.convertFp16(flow.view(np.int16)) if flow.dtype == np.float16 else flow.astype(np.float32, copy=False)
+    return cv2.subtract(flow, 0, dtype=cv2.CV_32F) if flow.dtype == np.float16 else np.asarray(flow, np.float32)

@@ -56,7 +56,7 @@ class Interval(Section):
         return value
 
     @model_validator(mode="after")
-    def _is_not_empty(self) -> "Interval":
+    def _is_not_empty(self) -> Interval:
         if self.min is not None and self.max is not None and self.min > self.max:
             raise ValueError(f"min is {self.min:g}, above max, which is {self.max:g}")
         return self
@@ -154,19 +154,19 @@ class Clips(Section):
         return bad < total and (bad - 1) / total < self.max_left_out
 
     @model_validator(mode="after")
-    def _clips_do_not_overlap(self) -> "Clips":
+    def _clips_do_not_overlap(self) -> Clips:
         if self.stride is not None and self.stride < self.frames:
             raise ValueError(f"stride is {self.stride}, less than frames: clips must not overlap")
         return self
 
     @model_validator(mode="after")
-    def _video_has_an_even_size(self) -> "Clips":
+    def _video_has_an_even_size(self) -> Clips:
         if self.storage == "video" and self.video_format == 1 and (self.width % 2 or self.height % 2):
             raise ValueError(f"storage is video, which needs an even width and height, not {self.width}x{self.height}")
         return self
 
     @model_validator(mode="after")
-    def _full_size_is_larger(self) -> "Clips":
+    def _full_size_is_larger(self) -> Clips:
         if self.full_size and (self.full_size[0] < self.width or self.full_size[1] < self.height):
             raise ValueError(
                 f"full_size is {self.full_size}, smaller than the clips of {self.width}x{self.height}: set it to null"

@@ -56,7 +56,7 @@ class Thing(Section):
         return _default_flags(named.get("do")) | named
 
     @model_validator(mode="after")
-    def _is_possible(self) -> "Thing":
+    def _is_possible(self) -> Thing:
         if self.invert and self.do == "remove":
             raise ValueError("everything but a thing cannot be removed: use `do: cut_out` without invert")
         return self
@@ -66,7 +66,7 @@ class Thing(Section):
         return self._with_flags_unlike(dict.fromkeys(REFINED_ACTIONS, False))
 
     @classmethod
-    def from_key_fields(cls, fields: dict[str, Any]) -> "Thing":
+    def from_key_fields(cls, fields: dict[str, Any]) -> Thing:
         return cls.model_validate(dict.fromkeys(REFINED_ACTIONS, False) | fields)
 
     def as_settings(self) -> dict[str, Any]:
@@ -134,7 +134,7 @@ class Edit(Section):
         return {"carry": "look", **values} if isinstance(values, dict) and values.get("keys") is None else values
 
     @model_validator(mode="after")
-    def _has_edited_frames(self) -> "Edit":
+    def _has_edited_frames(self) -> Edit:
         if self.keys is None and self.truth is None:
             raise ValueError("keys and truth are both null, but one must name the edited frames")
         if self.keys is None and self.things:

@@ -83,7 +83,7 @@ class ExtraMap(Backend):
         return values
 
     @model_validator(mode="after")
-    def _range_is_not_empty(self) -> "ExtraMap":
+    def _range_is_not_empty(self) -> ExtraMap:
         if self.range and self.range[0] >= self.range[1]:
             raise ValueError(f"range is {self.range}: the smaller value must come first")
         return self

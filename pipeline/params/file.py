@@ -5,7 +5,7 @@ from copy import copy
 from datetime import date
 from functools import lru_cache
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from pydantic import ValidationError
 
@@ -16,8 +16,6 @@ from pipeline.params.changed_defaults import with_old_source, with_smooth_maps
 from pipeline.params.entry_checks import find_problems
 from pipeline.params.entry_defaults import completed
 from pipeline.runtime import machine_variables
-
-T = TypeVar("T", bound=params.Section)
 
 GROUPS = ("datasets", "catalog")
 """The parts of params.yaml that hold entries of datasets."""
@@ -96,15 +94,15 @@ class Params:
             self._entries[name] = self._checked_entry("datasets" if name in self.datasets() else "catalog", name)
         return self._entries[name]
 
-    def with_entry(self, name: str, entry: params.Entry) -> "Params":
+    def with_entry(self, name: str, entry: params.Entry) -> Params:
         """Returns a copy in which this dataset has other settings."""
         changed = copy(self)
         changed._entries = {**self._entries, name: entry}
         return changed
 
-    def with_dataset(self, name: str, settings: dict[str, Any]) -> "Params":
+    def with_dataset(self, name: str, settings: dict[str, Any]) -> Params:
         """Returns a copy with a further dataset, which has these sections and otherwise the defaults."""
-        own = {section: {} for section in params.SHARED_SECTIONS} | settings
+        own: dict[str, Any] = {section: {} for section in params.SHARED_SECTIONS} | settings
         return Params(self._values | {"datasets": self._group("datasets") | {name: own}}, self._path)
 
     def example(self, name: str) -> params.Entry:
@@ -115,7 +113,7 @@ class Params:
             )
         return self._checked_entry("catalog", name)
 
-    def default_section(self, cls: type[T]) -> T:
+    def default_section[T: params.Section](self, cls: type[T]) -> T:
         """Returns a section with the default settings at the top of the file."""
         name = params.section_name(cls)
         return _validate(cls, self._values.get(name), f"{self._path}: {name}")
@@ -147,7 +145,7 @@ class Params:
         own, paper = self.entry(name), self.example(name)
         return (own.clips.width, own.clips.height) == (paper.clips.width, paper.clips.height)
 
-    def without_dataset(self, name: str) -> "Params":
+    def without_dataset(self, name: str) -> Params:
         others = {other: entry for other, entry in self._group("datasets").items() if other != name}
         return Params(self._values | {"datasets": others}, self._path)
 
@@ -288,7 +286,7 @@ def merge(shared: Any, own: Any) -> Any:
     return {**shared, **{key: merge(shared.get(key), value) for key, value in own.items()}}
 
 
-def _validate(cls: type[T], values: Any, where: str) -> T:
+def _validate[T: params.Section](cls: type[T], values: Any, where: str) -> T:
     try:
         return cls.model_validate(values)
     except ValidationError as error:

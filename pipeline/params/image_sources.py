@@ -34,7 +34,7 @@ class Packing(Section):
         return self.classes in ("grey", "index", "colour") and not self.divisor
 
     @model_validator(mode="after")
-    def _is_possible(self) -> "Packing":
+    def _is_possible(self) -> Packing:
         if self.objects and (self.divisor or self.classes in ("grey", "index", "colour", "mask", *self.objects)):
             raise ValueError("objects need the classes in another channel, and no divisor")
         return self

@@ -90,7 +90,7 @@ class Generator(Section):
     def warps(self) -> bool:
         return self.warping and self.kind.can_warp
 
-    def built_in(self) -> "Generator":
+    def built_in(self) -> Generator:
         """Returns the settings without the custom generator."""
         return self.model_copy(update={name: Generator.model_fields[name].default for name in CUSTOM_SETTINGS})
 
@@ -110,13 +110,13 @@ class Generator(Section):
         return self.model_dump(exclude={*CUSTOM_SETTINGS, "reference"})
 
     @model_validator(mode="after")
-    def _each_alone_cannot_warp(self) -> "Generator":
+    def _each_alone_cannot_warp(self) -> Generator:
         if self.each_alone and self.warping:
             raise ValueError("each_alone needs warping: false, because there is no previous frame to warp")
         return self
 
     @model_validator(mode="after")
-    def _custom_settings_fit(self) -> "Generator":
+    def _custom_settings_fit(self) -> Generator:
         if not self.file and (given := self.model_dump(include=set(CUSTOM_SETTINGS), exclude_defaults=True)):
             raise ValueError(f"{min(given)} is for a custom generator: name its file, or remove that setting")
         for entry in self.code:

@@ -56,13 +56,13 @@ class OwnFiles(Section):
     )
 
     @model_validator(mode="after")
-    def _maps_have_footage(self) -> "OwnFiles":
+    def _maps_have_footage(self) -> OwnFiles:
         if self.maps and not self.footage:
             raise ValueError("maps needs the pattern of the footage, too, such as footage: '{name}.mp4'")
         return self
 
     @model_validator(mode="after")
-    def _test_groups_have_a_pattern(self) -> "OwnFiles":
+    def _test_groups_have_a_pattern(self) -> OwnFiles:
         if self.test_groups and not self.group_by:
             raise ValueError("test_groups needs the pattern of the groups, too, such as group_by: '{group}'")
         return self

@@ -44,7 +44,7 @@ class Phase(PhaseSettings):
     only_finest: bool
     """Whether only the finest of these scales is trained."""
 
-    def shortened(self, share: float) -> "Phase":
+    def shortened(self, share: float) -> Phase:
         """Returns the phase with this share of its steps."""
         counts = {"steps": self.steps, "double_every": self.double_every}
         # Without rounding, 100 * 0.07 is above 7.
@@ -79,7 +79,7 @@ class RefinerSettings(Section):
     `temporal_warp`, `image_gan`, `image_real` and `image_fake`."""
 
     @model_validator(mode="after")
-    def _weights_are_known(self) -> "RefinerSettings":
+    def _weights_are_known(self) -> RefinerSettings:
         if unknown := sorted(self.weights.keys() - Weights.model_fields):
             raise ValueError(f"unknown weight {unknown[0]}{did_you_mean(unknown[0], Weights.model_fields)}")
         return self
@@ -128,7 +128,7 @@ class RefinerTraining(RefinerSettings):
         return [RefinerPhase(**shared, **own) for own in (single, sequences) if own["steps"]]
 
     @model_validator(mode="after")
-    def _something_is_trained(self) -> "RefinerTraining":
+    def _something_is_trained(self) -> RefinerTraining:
         if not (self.coarse_side or self.single_frame_steps or self.steps):
             raise ValueError("nothing would be trained: set steps, or coarse_side")
         return self

@@ -99,17 +99,17 @@ class Tables(Section):
     Videos begin as `synthesize.first_frame` says. With false, vid2vid is retrained, and begins with real frames
     if `train.start_from_nothing` is 0."""
 
-    def with_custom(self, has_custom: bool) -> "Tables":
+    def with_custom(self, has_custom: bool) -> Tables:
         others = [method for method in self.methods if method != "custom"]
         return self.model_copy(update={"methods": ["custom", *others] if has_custom else others})
 
-    def with_first_seed(self, seed: int) -> "Tables":
+    def with_first_seed(self, seed: int) -> Tables:
         """Replaces the first seed. If `seed` is a later one, it only moves to the front."""
         others = [other for other in self.seeds if other != seed] if seed in self.seeds else self.seeds[1:]
         return self.model_copy(update={"seeds": [seed, *others]})
 
     @model_validator(mode="after")
-    def _vid2vid_is_compared(self) -> "Tables":
+    def _vid2vid_is_compared(self) -> Tables:
         if "vid2vid" not in self.methods:
             raise ValueError("methods must contain vid2vid, with which the others are compared")
         return self

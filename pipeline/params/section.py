@@ -55,7 +55,7 @@ class Section(BaseModel):
         return values
 
     @model_validator(mode="after")
-    def _has_no_misread_text(self) -> "Section":
+    def _has_no_misread_text(self) -> Section:
         for name, value in vars(self).items():
             if isinstance(value, str) and re.search(r"\$\{\w+\}|^\$\w+(/|$)", value) and not Path(value).exists():
                 raise ValueError(f"{name} is {value}, but variables are not expanded: write the value itself")

@@ -56,7 +56,7 @@ class TrainImageGenerator(Section):
     """Phases before the last one, which is described by this section. They need a local enhancer."""
 
     @model_validator(mode="after")
-    def _phases_need_two_scales(self) -> "TrainImageGenerator":
+    def _phases_need_two_scales(self) -> TrainImageGenerator:
         if self.earlier_phases and (not self.generator.local_blocks or self.scales < 2):
             raise ValueError("earlier_phases need generator.local_blocks of 1 or more, and scales of 2 or more")
         return self

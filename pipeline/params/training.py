@@ -57,7 +57,7 @@ class Augmentation(Section):
     """Probability of changing the colours of a sequence together with its reference frame.
     The model must then take the colours from the reference, and cannot learn them by heart."""
 
-    def off(self) -> "Augmentation":
+    def off(self) -> Augmentation:
         """Returns the settings without random changes, to compare losses. Frames keep their size and spacing."""
         probabilities = dict.fromkeys(("flip", "drop_parts", "drop_edges", "blinks", "drop_reference", "recolour"), 0.0)
         return self.model_copy(update={**probabilities, "scale_range": [1.0, 1.0], "add_things": 0})
@@ -78,7 +78,7 @@ class TrainingValidation(Section):
     """Which generator is the result of the training."""
 
     @model_validator(mode="after")
-    def _best_needs_validation(self) -> "TrainingValidation":
+    def _best_needs_validation(self) -> TrainingValidation:
         if self.take == "best" and self.every is None:
             raise ValueError("take: best needs validation: set every to a number of steps, or take to last")
         return self
@@ -216,14 +216,14 @@ class Train(PhaseSettings):
         """The number of steps before the refiner's."""
         return sum(phase.steps for phase in self.phases() if not isinstance(phase, RefinerPhase))
 
-    def generator_settings(self) -> "Train":
+    def generator_settings(self) -> Train:
         """Returns the settings with only the generator's phases. With a refiner, its frames are then only upscaled."""
         if not (self.refiner and self.refiner.coarse_side):
             return self
         upscaling = RefinerTraining(coarse_side=self.refiner.coarse_side, single_frame_steps=0, steps=0)
         return self.model_copy(update={"refiner": upscaling})
 
-    def refiner_settings(self) -> "Train":
+    def refiner_settings(self) -> Train:
         """Returns the settings with which the training loop runs the refiner's phases, as if it were the generator."""
         assert self.refiner
         *earlier, last = self.phases()
@@ -314,10 +314,10 @@ class Train(PhaseSettings):
         """Returns the sha256 of each of `own_files`."""
         return user_code.hashes(self.own_files())
 
-    def with_generator(self, generator: Generator) -> "Train":
+    def with_generator(self, generator: Generator) -> Train:
         return self.model_copy(update={"generator": generator})
 
-    def for_comparison(self) -> "Train":
+    def for_comparison(self) -> Train:
         """Turns off the settings that only some methods of the tables support."""
         validation = self.validation.model_copy(update={"every": None, "take": "last"})
         changes: dict[str, Any] = {"appearance": None, "initial_weights": None, "validation": validation}
@@ -348,7 +348,7 @@ class Train(PhaseSettings):
         side = self.refiner.coarse_side if self.refiner and self.refiner.coarse_side else 120
         return side**2 * 16 / 9
 
-    def with_phases(self, change: Callable[[PhaseSettings], dict[str, Any]]) -> "Train":
+    def with_phases(self, change: Callable[[PhaseSettings], dict[str, Any]]) -> Train:
         """Returns the settings after this change of each phase of the generator, including the last one."""
         earlier = [phase.model_copy(update=change(phase)) for phase in self.earlier_phases]
         return self.model_copy(update={**change(self), "earlier_phases": earlier})
@@ -361,11 +361,11 @@ class Train(PhaseSettings):
             last = {name: values[name] for name in PhaseSettings.model_fields if name in values}
             last |= {"scales": values["generator"]["scales"], "only_finest": False}
             return {**values, "earlier_phases": [{**last, **phase} for phase in values["earlier_phases"]]}
-        except (KeyError, TypeError):
+        except KeyError, TypeError:
             return values  # invalid: pydantic reports the error when it checks the fields
 
     @model_validator(mode="after")
-    def _settings_fit_together(self) -> "Train":
+    def _settings_fit_together(self) -> Train:
         for problem in chain(self._problems_of_phases(), self._problems_of_options()):
             raise ValueError(problem)
         return self

@@ -157,7 +157,7 @@ def split_settings(name: str, source: params.Frames | params.VideoFiles, clip_fr
         split = sequence_table.choose(name, rows, Path(source.path), is_chosen=True, groups=choice, max_ends=max_ends)
     table = split.pop("sequences", None)
     # The groups of the entry are those of other files.
-    grouping = {"group_by": None, "test_groups": []} | split if source.group_by or split.get("group_by") else {}
+    grouping = {"group_by": None, "test_groups": [], **split} if source.group_by or split.get("group_by") else {}
     if table:
         log.say("\n  ".join(["Sequences:", *sequence_table.describe(table)]))
     has_test = any(row.split == "test" for row in rows)

@@ -69,7 +69,7 @@ class Draft:
             machine.round_up_batches(settings["train"], self.choices.gpus or machine.training_gpus())
         return settings
 
-    def with_sections(self, **sections: dict[str, Any]) -> "Draft":
+    def with_sections(self, **sections: dict[str, Any]) -> Draft:
         """Returns a copy with these settings."""
         return replace(self, sections=merge(self.sections, sections))
 

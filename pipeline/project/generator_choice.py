@@ -27,7 +27,7 @@ class GeneratorChoice:
     file: Path
 
     @classmethod
-    def read(cls, file: Path) -> "GeneratorChoice":
+    def read(cls, file: Path) -> GeneratorChoice:
         file = paths.as_setting(file)
         if not (file.is_file() and file.suffix == ".py"):
             raise InputError(f"--generator {file}: there is no such Python file; {user_code.GUIDE} shows one")
@@ -74,7 +74,7 @@ def literal_options(file: Path) -> dict[str, Any]:
     """Returns the defaults of `build` that are literals in its source. A computed one may be a secret."""
     build = user_code.import_file(file).build
     literals, options = _literal_defaults(build), {}
-    for name, option in [*inspect.signature(build).parameters.items()][1:]:
+    for name, option in [*user_code.signature_of(build).parameters.items()][1:]:
         if name in literals and _is_plain(option.default) and literals[name] == option.default:
             options[name] = option.default
         elif name.endswith("weights") and isinstance(option.default, str | Path):
@@ -87,7 +87,7 @@ def _literal_defaults(build: Callable[..., Any]) -> dict[str, Any]:
     try:
         tree = ast.parse(dedent(inspect.getsource(function.__init__ if inspect.isclass(function) else function)))
         arguments = next(node for node in ast.walk(tree) if isinstance(node, ast.arguments))
-    except (OSError, TypeError, SyntaxError, StopIteration):  # it has no source
+    except OSError, TypeError, SyntaxError, StopIteration:  # it has no source
         return {}
     positional = zip(reversed(arguments.args), reversed(arguments.defaults), strict=False)
     literals = {}
@@ -101,5 +101,5 @@ def _is_plain(value: object) -> bool:
     """Returns whether params.yaml would give the same value back. A tuple would become a list."""
     try:
         return bool(json.loads(json.dumps(value, allow_nan=False)) == value)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return False

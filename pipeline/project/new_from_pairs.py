@@ -80,7 +80,7 @@ def _is_ordinary_footage(inputs: MapFiles) -> bool:
     return next(inputs.read([0], grey=False, name=INPUT)).dtype == np.uint8
 
 
-def _choose_networks(draft: Draft, first: "_FirstFrames | None", ratio: float) -> None:
+def _choose_networks(draft: Draft, first: _FirstFrames | None, ratio: float) -> None:
     """Chooses the refiner and its base frame. `ratio`: the size of the targets, relative to the inputs."""
     may_refine = draft.choices.resolution != LOW and not (draft.choices.keeps_all or draft.choices.generator)
     scale = _input_scale(draft, ratio)
@@ -100,7 +100,7 @@ def _choose_networks(draft: Draft, first: "_FirstFrames | None", ratio: float) -
         notice("warning: the clips are smaller than the inputs, so the model cannot upscale: use --resolution source")
 
 
-def _choose_residual(draft: Draft, first: "_FirstFrames") -> None:
+def _choose_residual(draft: Draft, first: _FirstFrames) -> None:
     if first.suit_residual():
         notice("The input resembles the target, so the generator learns only the difference: train.generator.residual.")
         draft.change(train={"generator": {"residual": True}})

@@ -4,7 +4,6 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from math import ceil
 from pathlib import Path
-from typing import TypeVar
 
 import numpy as np
 
@@ -15,8 +14,6 @@ from pipeline.preprocessing.clips.given_maps import GivenMap
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values, clip_stuck_pixels
 from pipeline.runtime.progress import track
 from pipeline.vision import alignment
-
-T = TypeVar("T")
 
 SAMPLED = 8
 """The number of sequences that are compared, and of frames from each that give the range of its values."""
@@ -125,5 +122,5 @@ def require_wide_range(root: Path, targets: Sequence[Sequence[str]]) -> None:
         )
 
 
-def _evenly_spaced(items: Sequence[T]) -> Sequence[T]:
+def _evenly_spaced[T](items: Sequence[T]) -> Sequence[T]:
     return items[:: max(1, ceil(len(items) / SAMPLED))]

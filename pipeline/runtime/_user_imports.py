@@ -26,7 +26,7 @@ def find_imports(file: Path) -> list[Path]:
 def _nodes(file: Path) -> list[ast.AST]:
     try:
         return [*ast.walk(ast.parse(file.read_bytes()))]
-    except (OSError, SyntaxError, ValueError):  # the import reports it
+    except OSError, SyntaxError, ValueError:  # the import reports it
         return []
 
 

@@ -25,10 +25,10 @@ from pipeline.runtime.source_code import OWN_PACKAGES, ROOT
 NAME = "models"
 
 _lock = RLock()
-_finders: dict[Path, "UserModules"] = {}
+_finders: dict[Path, UserModules] = {}
 
 
-def finder_for(file: Path) -> "UserModules":
+def finder_for(file: Path) -> UserModules:
     """Returns the one finder for the imports of a user's file."""
     file = file.absolute()
     return _finders.get(file) or _finders.setdefault(file, UserModules(file.parent))

@@ -6,9 +6,6 @@ import gc
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
 def keep_memory(largest: int = 2**30) -> None:
@@ -27,7 +24,7 @@ def release_memory() -> None:
     _trim()
 
 
-def trimming_heap(values: Iterable[T], every: int = 32) -> Iterator[T]:
+def trimming_heap[T](values: Iterable[T], every: int = 32) -> Iterator[T]:
     """Yields the values, and gives free pages back to the system now and then.
 
     With `keep_memory`, glibc may fail to reuse the aligned buffers of FFmpeg, and then grows by one for each frame.

@@ -1,12 +1,9 @@
 """Searches a graph, such as that of the stages or of imports."""
 
 from collections.abc import Callable, Iterable
-from typing import TypeVar
-
-Node = TypeVar("Node")
 
 
-def reachable(starts: Iterable[Node], neighbours: Callable[[Node], Iterable[Node]]) -> set[Node]:
+def reachable[Node](starts: Iterable[Node], neighbours: Callable[[Node], Iterable[Node]]) -> set[Node]:
     """Returns all nodes of a graph that can be reached from `starts`, including `starts`."""
     visited: set[Node] = set()
     todo = list(starts)

@@ -45,7 +45,7 @@ def _query_first_gpu(fields: str) -> str:
     command = ["nvidia-smi", f"--query-gpu={fields}", "--format=csv,noheader"]
     try:
         return subprocess.check_output(command, stderr=subprocess.DEVNULL, text=True, timeout=10).partition("\n")[0]
-    except (OSError, ValueError, subprocess.SubprocessError):
+    except OSError, ValueError, subprocess.SubprocessError:
         return ""
 
 

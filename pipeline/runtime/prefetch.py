@@ -5,16 +5,13 @@ from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import contextmanager
 from itertools import repeat, takewhile
-from typing import Any, TypeVar
-
-Item = TypeVar("Item")
-T = TypeVar("T")
+from typing import Any
 
 MAX_WAITING = 2
 """How many values of each thread may wait in memory until they are used or written."""
 
 
-def map_in_threads(
+def map_in_threads[Item, T](
     function: Callable[[Item], T], items: Iterable[Item], threads: int, max_ahead: Callable[[], int] | None = None
 ) -> Iterator[T]:
     """Yields `function(item)` for each item, in order. Threads compute the next ones while the caller works.
@@ -34,7 +31,7 @@ def map_in_threads(
         pool.shutdown(cancel_futures=True)
 
 
-def read_ahead(values: Iterable[T]) -> Iterator[T]:
+def read_ahead[T](values: Iterable[T]) -> Iterator[T]:
     """Yields `values`. A thread reads the next ones while the caller works."""
     end: Any = object()  # what `next` returns after the last value
     source = iter(values)

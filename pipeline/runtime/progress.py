@@ -15,7 +15,7 @@ from ctypes import c_uint64
 from dataclasses import dataclass
 from functools import cache
 from threading import Event, RLock, Thread, Timer
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 from tqdm import tqdm
 
@@ -24,7 +24,6 @@ from pipeline.runtime.log import STDERR
 
 CHANGES_RESULTS = False  # see runtime/fingerprint.py
 
-T = TypeVar("T")
 
 BAR = "{l_bar}{bar}| {n_fmt}/{total_fmt} [{elapsed}<{left}, {rate_fmt}{postfix}]"
 LINE = "{desc}: {n}/{total}, {rate_fmt}, {left} left{postfix}"
@@ -48,7 +47,7 @@ def heartbeat() -> None:
     heartbeats.value += 1
 
 
-def with_heartbeats(items: Iterable[T]) -> Iterator[T]:
+def with_heartbeats[T](items: Iterable[T]) -> Iterator[T]:
     for item in items:
         heartbeat()
         yield item
@@ -239,7 +238,7 @@ def open_bars() -> list[str]:
 tqdm.set_lock(RLock())  # its own lock is a semaphore, and Python warns about each one that a terminated worker leaves
 
 
-def track(items: Iterable[T], name: str, total: int | None, step: int = 1, *, unit: str = "it") -> Iterator[T]:
+def track[T](items: Iterable[T], name: str, total: int | None, step: int = 1, *, unit: str = "it") -> Iterator[T]:
     """Yields the items and shows how many are done, unless `name` is empty.
 
     Each counts as `step`, such as the frames of a batch.
@@ -250,12 +249,12 @@ def track(items: Iterable[T], name: str, total: int | None, step: int = 1, *, un
             bar.update(step if total is None else min(step, total - bar.n))
 
 
-def track_frames(items: Iterable[T], name: str, total: int | None, step: int = 1) -> Iterator[T]:
+def track_frames[T](items: Iterable[T], name: str, total: int | None, step: int = 1) -> Iterator[T]:
     return track(items, name, total, step, unit="frame")
 
 
 @dataclass(frozen=True)
-class RereadableProgress(Generic[T]):
+class RereadableProgress[T]:
     """Like `track_frames`, for frames that are read several times."""
 
     items: Iterable[T]

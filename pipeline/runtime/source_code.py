@@ -6,11 +6,8 @@ from collections.abc import Iterable
 from contextlib import suppress
 from functools import cache, lru_cache
 from pathlib import Path
-from typing import TypeVar
 
 from pipeline import paths
-
-T = TypeVar("T")
 
 ROOT = paths.CHECKOUT
 
@@ -76,7 +73,7 @@ def syntax_tree(module: str) -> ast.Module:
     return ast.parse(read_source(module))
 
 
-def read_constant(module: str, name: str, default: T) -> T:
+def read_constant[T](module: str, name: str, default: T) -> T:
     """Returns the value of a line `NAME = ...`.
 
     The module is not imported, because its libraries may be slow or missing.

@@ -7,6 +7,7 @@ import inspect
 import os
 import sys
 import traceback
+from annotationlib import Format
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import chdir, contextmanager, suppress
 from contextvars import ContextVar
@@ -101,10 +102,15 @@ def import_file(file: Path) -> ModuleType:
     return module
 
 
+def signature_of(function: Callable[..., Any]) -> inspect.Signature:
+    """Returns the signature, also if an annotation has a name that is imported only for type checkers."""
+    return inspect.signature(function, annotation_format=Format.FORWARDREF)
+
+
 def bind_build(file: Path, *arguments: Any, options: dict[str, Any], where: str) -> Callable[[], Any]:
     """Returns `build` with its arguments, or raises InputError. `where` is the section that has the options."""
     build = import_file(file).build
-    signature = inspect.signature(build)
+    signature = signature_of(build)
     try:
         signature.bind(*arguments, **options)
     except TypeError as error:

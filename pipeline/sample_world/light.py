@@ -27,7 +27,7 @@ class Light:
     has_shadows: bool = True
     """False if clouds or houses hide the sun."""
 
-    def at(self, x: float) -> "Light":
+    def at(self, x: float) -> Light:
         """Returns the light on objects that stand at x. On one side of the street, the houses hide the sun."""
         if not self.has_shadows or x * self.shadow[0] > 0:
             return self

@@ -7,7 +7,6 @@ from math import ceil
 from pathlib import Path
 from typing import Any
 
-import cv2
 import numpy as np
 import pandas as pd
 import torch
@@ -109,17 +108,16 @@ def encode_instances(
 def fit_mixture(features: Float[np.ndarray, "n features"], pixels: Integer[np.ndarray, " n"]) -> dict[str, Any]:
     """Fits a mixture of Gaussians to the features of instances. Larger instances count more.
 
-    OpenCV's EM has no weights, so it gets instances drawn in proportion to their pixels.
+    scikit-learn takes no weights, so it gets instances drawn in proportion to their pixels.
     """
+    from sklearn.mixture import GaussianMixture  # slow, and only a model with an encoder needs it
+
     drawn = features[np.random.default_rng(0).choice(len(features), SAMPLES, p=pixels / pixels.sum())]
-    cv2.setRNGSeed(0)
-    model = cv2.ml.EM.create()
-    model.setClustersNumber(min(GAUSSIANS, len(np.unique(drawn, axis=0))))
-    model.trainEM(drawn)
-    # EM's covariances are diagonal by default
-    deviations = np.sqrt([np.diag(covariance) for covariance in model.getCovs()])
+    num_gaussians = min(GAUSSIANS, len(np.unique(drawn, axis=0)))
+    mixture = GaussianMixture(num_gaussians, covariance_type="diag", random_state=0)
+    mixture.fit(drawn.astype(np.float64))
     return {
-        "weights": model.getWeights()[0].tolist(),
-        "means": model.getMeans().tolist(),
-        "deviations": deviations.tolist(),
+        "weights": mixture.weights_.tolist(),
+        "means": mixture.means_.tolist(),
+        "deviations": np.sqrt(mixture.covariances_).tolist(),
     }

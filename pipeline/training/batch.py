@@ -74,10 +74,10 @@ class Batch:
     """Further arguments of the generator, such as the refiner's base frames or the references of a portrait."""
     colours: Float[Tensor, "b past_and_t 3 h w"] | None = None
     """The mean colour of each pixel's class, for `train.appearance: colours`."""
-    accumulated: Sequence[Callable[[], "Batch"]] = ()
+    accumulated: Sequence[Callable[[], Batch]] = ()
     """Each returns a further batch of the same step, for `train.accumulate`. Together, they would fill the device."""
-    for_test_loss: Callable[[], "StepInput"] | None = None
-    for_aucs: Callable[[], "StepInput"] | None = None
+    for_test_loss: Callable[[], StepInput] | None = None
+    for_aucs: Callable[[], StepInput] | None = None
     """Each returns a batch of test clips, if that measurement is due after this step. It must be called once."""
     data_wait: Stopwatch | None = None
     """How long the device has waited until the window was read."""
@@ -85,7 +85,7 @@ class Batch:
     @classmethod
     def from_window(
         cls, window: Window, step: TrainingStep, kind: MapKind, device: torch.device, p: params.Train
-    ) -> "Batch":
+    ) -> Batch:
         """Moves a window to the device, and converts it to floats at the image size of the step's phase."""
         halvings = p.generator.scales - step.phase.scales  # each unused scale halves the size of the frames
         # Find the faces on the CPU, because reading values from a GPU would wait for it

@@ -1,6 +1,5 @@
 """Loss terms that are files of the user's project: see docs/guide/custom-code.md."""
 
-import inspect
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -55,6 +54,6 @@ def build_terms(p: params.Train, device: torch.device) -> list[OwnTerm]:
 
 
 def _bind_build(loss: OwnLoss, device: str) -> Callable[[], Callable[..., Any]]:
-    takes_device = "device" in inspect.signature(user_code.import_file(loss.path).build).parameters
+    takes_device = "device" in user_code.signature_of(user_code.import_file(loss.path).build).parameters
     options = loss.options | ({"device": device} if takes_device else {})
     return user_code.bind_build(loss.path, options=options, where="train.losses")

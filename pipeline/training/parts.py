@@ -47,16 +47,16 @@ class TrainingData:
     @classmethod
     def read(
         cls, clips: Path, maps: Maps, optical_flow: Path | None, dataset: Path, p: params.TrainingValidation
-    ) -> "TrainingData":
+    ) -> TrainingData:
         training, validation = hold_out(read_index(dataset, "train"), p)
         return cls(clips, maps, optical_flow, dataset, training, validation, read_index(dataset, "test"))
 
-    def with_at_most(self, count: int | None) -> "TrainingData":
+    def with_at_most(self, count: int | None) -> TrainingData:
         """Returns the data with at most this many evenly spaced training clips."""
         total = len(self.training)
         if count is None or count >= total:
             return self
-        return replace(self, training=self.training.iloc[[n * total // count for n in range(count)]])
+        return replace(self, training=self.training.take([n * total // count for n in range(count)]))
 
     @cached_property
     def kind(self) -> MapKind:

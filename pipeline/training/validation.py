@@ -18,7 +18,7 @@ from pipeline.training.windows import Windows
 def hold_out(index: pd.DataFrame, p: params.TrainingValidation) -> tuple[pd.DataFrame, pd.DataFrame]:
     """Splits the table of clips into those for training and those for validation. The latter are evenly spaced."""
     if p.every is None:
-        return index, index.iloc[:0]
+        return index, index.head(0)
     if p.clips >= len(index):
         raise InputError(f"train.validation.clips is {p.clips}, but there are only {len(index)} training clips")
     chosen = np.linspace(0, len(index) - 1, p.clips).round().astype(int)
@@ -47,7 +47,7 @@ class Validation:
             "discriminators": False,
         }
         self.trainer, self.p = trainer, p.model_copy(update=changes)
-        self.clips = [windows.with_clips(clips.iloc[[n]], self.p) for n in range(len(clips))]
+        self.clips = [windows.with_clips(clips.take([n]), self.p) for n in range(len(clips))]
 
     def run(self) -> dict[str, float]:
         """Returns the mean of each loss term over all clips."""

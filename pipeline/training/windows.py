@@ -7,7 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from pathlib import Path
-from typing import Any, ClassVar, TypeVar
+from typing import Any, ClassVar
 
 import numpy as np
 import pandas as pd
@@ -47,7 +47,6 @@ from pipeline.training.schedule import Schedule, TrainingStep
 COARSE_MAPS = "coarse/maps"
 BLINK_ATTEMPTS = 8
 """The number of clips that are searched for a blink. People blink every few seconds, and a clip lasts about one."""
-T = TypeVar("T")
 Window = dict[str, Tensor]
 """A batch with the data types of the stored files. `batch.py` converts it to floats on the training device.
 
@@ -156,7 +155,7 @@ class Windows(Dataset[Window]):
         self.schedule = Schedule(p.phases(), max_frames, p.stop_at)
         self.kind = maps.for_clip(index["clip"].iloc[0]).kind
 
-    def with_clips(self, index: pd.DataFrame, p: params.Train, *, is_split: bool = False) -> "Windows":
+    def with_clips(self, index: pd.DataFrame, p: params.Train, *, is_split: bool = False) -> Windows:
         """Returns the windows of other clips. `is_split`: they hold this process's share of a batch, not all of it."""
         share: dict[str, Any] = {"rank": self.rank, "world_size": self.world_size} if is_split else {}
         folders = self.clips, self.optical_flow, self.maps
@@ -174,7 +173,7 @@ class Windows(Dataset[Window]):
         batch: Window = default_collate(samples)
         return batch
 
-    def own_share(self, batch: list[T]) -> list[T]:
+    def own_share[T](self, batch: list[T]) -> list[T]:
         """Returns what this process takes of a batch."""
         return batch[self.rank * len(batch) // self.world_size : (self.rank + 1) * len(batch) // self.world_size]
 

@@ -9,7 +9,7 @@ The Hungarian algorithm assigns detections to tracks: first to those that were s
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Generic, Protocol, TypeVar, runtime_checkable
+from typing import Protocol, runtime_checkable
 
 import numpy as np
 from jaxtyping import Float
@@ -36,10 +36,7 @@ class DetectedPoints(Protocol):
         ...
 
 
-D = TypeVar("D", bound=DetectedPoints)
-
-
-def track(frames: Mapping[int, Sequence[D]]) -> list[dict[int, D]]:
+def track[D: DetectedPoints](frames: Mapping[int, Sequence[D]]) -> list[dict[int, D]]:
     """Returns the tracks, the one with the largest total area first.
 
     `frames` has the detections in each frame, by its number.
@@ -65,7 +62,7 @@ def track(frames: Mapping[int, Sequence[D]]) -> list[dict[int, D]]:
 
 
 @dataclass
-class _DetectionTrack(Generic[D]):
+class _DetectionTrack[D: DetectedPoints]:
     detections: dict[int, D]
     """By frame number."""
     speed: Float[np.ndarray, " 2"] = field(default_factory=lambda: np.zeros(2))

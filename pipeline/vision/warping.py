@@ -29,14 +29,14 @@ def small_grey(rgb: Picture) -> Grey:
 
 
 def optical_flow(start: Grey, end: Grey) -> Flow:
-    return cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM).calc(start, end, None)  # type: ignore[call-overload]
+    return cv2.DISOpticalFlow.create(cv2.DISOPTICAL_FLOW_PRESET_MEDIUM).calc(start, end, None)
 
 
 def sample_at(
     image: np.ndarray, points: Points, interpolation: int = cv2.INTER_LINEAR, border: int = cv2.BORDER_REPLICATE
 ) -> np.ndarray:
     """Returns the value at each of an image of points. By default, the border of the image is repeated."""
-    return cv2.remap(image, points, None, interpolation, borderMode=border)  # type: ignore[call-overload]
+    return cv2.remap(image, points, None, interpolation, borderMode=border)
 
 
 def warped(image: np.ndarray, flow: Flow, interpolation: int = cv2.INTER_LINEAR) -> np.ndarray:
@@ -92,7 +92,7 @@ def is_inside(points: Points, shape: tuple[int, ...]) -> np.ndarray:
 
 def stays_inside(flow: Flow) -> Area:
     height, width = flow.shape[:2]
-    return cv2.inRange(flow + pixel_grid(height, width), (-0.5, -0.5), (width - 0.5, height - 0.5)) > 0  # type: ignore[call-overload]
+    return cv2.inRange(flow + pixel_grid(height, width), (-0.5, -0.5), (width - 0.5, height - 0.5)) > 0
 
 
 def inverse(flow: Flow) -> Flow:

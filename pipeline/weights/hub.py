@@ -86,7 +86,7 @@ def find(name: str) -> HubModel:
                         model, revision=offer.git_reference, files_metadata=True, timeout=TIMEOUT_SECONDS
                     )
             files = _file_sizes(info)
-        except (RepositoryNotFoundError, RevisionNotFoundError):
+        except RepositoryNotFoundError, RevisionNotFoundError:
             raise InputError(
                 f"{name}: there is no such folder, and no such model that everybody may use on the Hugging Face hub"
             ) from None
@@ -134,7 +134,7 @@ def read_architecture(folder: Path) -> str:
     return str(architecture)
 
 
-def _file_sizes(info: "ModelInfo") -> dict[str, int]:
+def _file_sizes(info: ModelInfo) -> dict[str, int]:
     from huggingface_hub import get_hf_file_metadata, hf_hub_url
 
     def size_in_header(file: str) -> int | None:  # some mirrors of the hub list no sizes

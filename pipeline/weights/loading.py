@@ -3,26 +3,24 @@
 from collections.abc import Callable
 from functools import cache, lru_cache
 from pathlib import Path
-from typing import Any, TypeVar
-
-T = TypeVar("T")
+from typing import Any
 
 _network_caches: list[Any] = []
 
 
-def load_once(load: Callable[..., T], path: Path, *arguments: Any) -> T:
+def load_once[T](load: Callable[..., T], path: Path, *arguments: Any) -> T:
     """Returns `load(path, *arguments)`, cached in this process until the file or folder is replaced."""
     state = path.stat()
     return _load_version(load, (state.st_ino, state.st_mtime_ns), path, *arguments)
 
 
 @lru_cache(maxsize=3)
-def _load_version(load: Callable[..., T], version: object, path: Path, *arguments: Any) -> T:
+def _load_version[T](load: Callable[..., T], version: object, path: Path, *arguments: Any) -> T:
     """Calls `load`. `version` only serves to tell the entries of the cache apart."""
     return load(path, *arguments)
 
 
-def cached_network(load: Callable[[str], T]) -> Callable[[str], T]:
+def cached_network[T](load: Callable[[str], T]) -> Callable[[str], T]:
     """Decorates a function like `functools.cache`, for a network that stays loaded until `drop_networks`."""
     cached = cache(load)
     _network_caches.append(cached)

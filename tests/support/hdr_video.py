@@ -22,9 +22,12 @@ def write(
         plane.update(np.pad(values, ((0, 0), (0, plane.line_size // 2 - values.shape[1]))).tobytes())
     with av.open(str(path), "w") as container:
         stream: Any = container.add_stream(codec, rate=30)
-        stream.height, stream.width, stream.pix_fmt = *signal.shape[:2], "yuv444p10le"
+        stream.codec_context.height, stream.codec_context.width, stream.codec_context.pix_fmt = (
+            *signal.shape[:2],
+            "yuv444p10le",
+        )
         # With B-frames, libx265 gives the only frame of a video a decoding time from uninitialized memory.
-        stream.options = {"crf": "1", "bf": "0"} if codec != "ffv1" else {}
+        stream.codec_context.options = {"crf": "1", "bf": "0"} if codec != "ffv1" else {}
         stream.set_display_rotation(degrees)
         for one in (stream.codec_context, frame):
             one.colorspace, one.color_primaries, one.color_trc, one.color_range = 9, 9, curve, 2 if full_range else 1

@@ -7,7 +7,7 @@ if TYPE_CHECKING:
 READY = "() => /frames per second/.test(document.getElementById('speed').textContent)"
 
 
-def opened(chromium: "Browser", address: str) -> "Page":
+def opened(chromium: Browser, address: str) -> Page:
     """Fails the test at the first error of the page."""
     page = chromium.new_page(viewport={"width": 1280, "height": 900})
     page.errors = []

@@ -1,7 +1,7 @@
 """Generators with random weights, and a clip to synthesize with them."""
 
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 import torch
@@ -18,8 +18,6 @@ from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.project import new_dataset
 from tests.conftest import PARAMS_TEXT
 from tests.support.mapped_clips import CAR, MappedClips
-
-N = TypeVar("N", bound=torch.nn.Module)
 
 SMALL = {"width": 4, "downsamplings": 1, "blocks": 1, "fine_blocks": 1, "scales": 2, "past_frames": 2, "warping": True}
 NO_LABELS = {"segmentation": {"backend": None, "weights_from": "mine"}, "instances": {"backend": None}}
@@ -99,7 +97,7 @@ def save_untrained_image_generator(folder: Path, kind: MapKind) -> None:
     save_generator(paths.networks(folder), enlarge_weights(FrameByFrame(**arguments)), arguments, kind)
 
 
-def enlarge_weights(network: N) -> N:
+def enlarge_weights[N: torch.nn.Module](network: N) -> N:
     """Initial weights give uniform grey frames. Larger weights give colours and motion that tests can compare.
 
     Biases stay 0: otherwise the features of an empty past are constant, and normalization amplifies their rounding

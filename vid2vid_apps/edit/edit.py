@@ -64,7 +64,7 @@ class ShotEdit:
     @classmethod
     def from_keyframes(
         cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe] = (), things: Sequence[FollowedThing] = ()
-    ) -> "ShotEdit":
+    ) -> ShotEdit:
         """Splits keyframes into layers. Local changes are followed through the shot, to see which are paint.
 
         `cut_off`: keyframes of this shot whose frames are missing in a trimmed copy.
@@ -78,7 +78,7 @@ class ShotEdit:
     @classmethod
     def _without_strokes(
         cls, keyframes: Keyframes, shot: Shot, cut_off: Sequence[Keyframe], things: Things
-    ) -> "ShotEdit":
+    ) -> ShotEdit:
         keyframes = things.extract_from(keyframes)
         # Keyframes that are cut off have no frame here, so they get negative ones.
         trimmed = {-1 - n: keyframe for n, keyframe in enumerate(cut_off) if keyframe.changed.any()}
@@ -111,7 +111,7 @@ class ShotEdit:
         edit.has_look = bool(looks or edit.look_keyframes)
         return edit
 
-    def with_strokes(self, keyframes: Keyframes) -> "ShotEdit":
+    def with_strokes(self, keyframes: Keyframes) -> ShotEdit:
         """Adds the strokes of the keyframes as regions, and applies their limits. It follows nothing."""
         regions = [*self.regions]
         for t, keyframe in keyframes.items():

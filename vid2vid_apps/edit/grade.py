@@ -49,7 +49,7 @@ class LUT:
     """The new colour of evenly spaced colours, in levels of 255. It is not clipped."""
 
     @classmethod
-    def fit(cls, before: Float[np.ndarray, "n 3"], after: Float[np.ndarray, "n 3"]) -> "LUT":
+    def fit(cls, before: Float[np.ndarray, "n 3"], after: Float[np.ndarray, "n 3"]) -> LUT:
         """Fits a LUT to pairs of colours, by robust least squares.
 
             after = before + matrix(before) + curves(red, green, blue, luma) + grid(before)
@@ -67,7 +67,7 @@ class LUT:
             weight = 1 / (1 + (np.abs(target - predicted).max(axis=1) / tolerance) ** 2) ** 2
         return cls(_lut_entries(solution))
 
-    def refined(self, before: Float[np.ndarray, "n 3"], after: Float[np.ndarray, "n 3"]) -> "LUT":
+    def refined(self, before: Float[np.ndarray, "n 3"], after: Float[np.ndarray, "n 3"]) -> LUT:
         """Moves each entry by the mean error of the samples around it.
 
         This adds sharp turns, as when only one hue is changed.
@@ -91,7 +91,6 @@ class LUT:
         red, green, blue = cv2.split(np.clip(colours, 0, 255).astype(np.float32) * np.float32((SIZE - 1) / 255))
         lower = np.minimum(np.floor(red), SIZE - 2)
         # OpenCV interpolates green and blue in the two slices around red.
-        # It rounds coordinates to 1/32, which is a quarter of a level.
         rows = lower * SIZE + green
         below = cv2.remap(self._slices, blue, rows, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
         above = cv2.remap(self._slices, blue, rows + SIZE, cv2.INTER_LINEAR, borderMode=cv2.BORDER_REPLICATE)
@@ -105,7 +104,7 @@ class LUT:
             colours = np.clip(colours + 0.7 * (graded - self(colours)), 0, 255)
         return round_to_uint8(colours)
 
-    def mixed_with(self, other: "LUT", share: float) -> "LUT":
+    def mixed_with(self, other: LUT, share: float) -> LUT:
         return LUT((self.entries + share * (other.entries - self.entries)).astype(np.float32))
 
     def as_cube(self) -> str:

@@ -40,7 +40,7 @@ class Drawn:
         """The frame as if the removed things had never been there."""
         return self.filmed if self.cleared is None else self.cleared
 
-    def with_layer(self, rgb: Picture, coverage: dict[str, float]) -> "Drawn":
+    def with_layer(self, rgb: Picture, coverage: dict[str, float]) -> Drawn:
         return replace(self, rgb=rgb, coverage=self.coverage | coverage)
 
 

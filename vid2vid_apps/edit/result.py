@@ -55,7 +55,7 @@ class EditResult:
         options = {**self.timing(), "crf": crf, "generated": has_look, "edited": True}
         with (
             writing_video(out / "result.mp4", **options) as append,
-            writing_video(out / "result.mov", **options | {"like": self.recording})
+            writing_video(out / "result.mov", **{**options, "like": self.recording})
             if self.has_alpha
             else nullcontext() as append_cut_out,
         ):

@@ -38,7 +38,7 @@ class FootageSurvey:
     @classmethod
     def from_frames(
         cls, frames: Iterable[Picture], threshold: float | None, known_cuts: Iterable[int] = ()
-    ) -> "FootageSurvey":
+    ) -> FootageSurvey:
         hashes, thumbnails = [], []
 
         def recorded_frames() -> Iterator[Picture]:

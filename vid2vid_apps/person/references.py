@@ -35,7 +35,7 @@ class PersonReferences:
     """In levels. It is high where something hides the person."""
 
     @classmethod
-    def from_clips(cls, clips: Sequence[Path]) -> "PersonReferences | None":
+    def from_clips(cls, clips: Sequence[Path]) -> PersonReferences | None:
         """Collects references from the folders of the training clips. None if no frame shows the whole person."""
         files = [clip / PERSON_FILE for clip in clips if (clip / PERSON_FILE).is_file()]
         frames = [
@@ -96,7 +96,7 @@ class PersonReferences:
         np.savez_compressed(file, allow_pickle=False, shadows=self.shadows, unusual=self.unusual, **values)
 
     @classmethod
-    def load(cls, file: Path) -> "PersonReferences":
+    def load(cls, file: Path) -> PersonReferences:
         with as_input_error(f"{file} is damaged: retrain the model, or export it again"), np.load(file) as stored:
             people = list(map(_skeleton, stored["points"], stored["heights"].tolist()))
             colours, mattes = ([stored[f"{name}_{n}"] for n in range(len(people))] for name in ("jpeg", "png"))

@@ -49,7 +49,7 @@ class PortraitReferences:
     """The black bars that were cut off `whole`: top, bottom, left and right."""
 
     @classmethod
-    def from_frames(cls, frames: TrainingFrames) -> "PortraitReferences":
+    def from_frames(cls, frames: TrainingFrames) -> PortraitReferences:
         described = region_features(frames.points)
         from_median = np.asarray(
             sum(np.linalg.norm(region - np.median(region, axis=0), axis=1) for region in described)
@@ -71,7 +71,7 @@ class PortraitReferences:
         )
 
     @classmethod
-    def load(cls, folder: Path) -> "PortraitReferences":
+    def load(cls, folder: Path) -> PortraitReferences:
         with (
             as_input_error(f"{folder / REFERENCES} is missing or damaged: export the model again"),
             np.load(folder / REFERENCES) as file,

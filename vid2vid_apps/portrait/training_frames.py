@@ -36,7 +36,7 @@ class TrainingFrames:
     """From -1 to 1."""
 
     @classmethod
-    def select_clear(cls, clips: Path, maps: Maps, index: pd.DataFrame) -> "TrainingFrames":
+    def select_clear(cls, clips: Path, maps: Maps, index: pd.DataFrame) -> TrainingFrames:
         """Returns the frames of these clips in which the face is neither blurred nor covered, as by a hand."""
         frames, points = [], []
         for clip, start, length in index[["clip", "start", "num_frames"]].itertuples(index=False):

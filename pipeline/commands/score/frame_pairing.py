@@ -57,7 +57,7 @@ class Pair:
     real: ScoredVideo
     fake: ScoredVideo
 
-    def sorted_like_real(self) -> "Pair":
+    def sorted_like_real(self) -> Pair:
         """Returns the pair with the fake images in the order of their real namesakes, which a suffix may change."""
         order = sorted(self._real_numbers_by_name, key=self._real_numbers_by_name.__getitem__)
         if order == sorted(order):

@@ -56,7 +56,7 @@ class ScoredVideo:
     """The name of the format if it can be lossy, or else an empty string."""
 
     @classmethod
-    def open(cls, files: list[Path]) -> "ScoredVideo":
+    def open(cls, files: list[Path]) -> ScoredVideo:
         """Takes one file, or the images of a folder in their order."""
         if files[0].name == EXACT:
             stored = arrays.reading(files[0])
@@ -72,7 +72,7 @@ class ScoredVideo:
         return cls(tuple(files), len(files), images.read_size(files[0]), lossy_format=lossy)
 
     @classmethod
-    def _open_video(cls, file: Path) -> "ScoredVideo":
+    def _open_video(cls, file: Path) -> ScoredVideo:
         found = video.properties(file)
         opened = cls((file,), found.num_frames, (found.width, found.height), Fraction(found.frames_per_second))
         with decoding.open_video(file) as (container, stream):
@@ -149,7 +149,7 @@ def _video_files(path: Path, files: list[str]) -> dict[str, list[Path]]:
 
 def _is_lossless_h264(first: Any) -> bool:
     """x264 stores its settings in the first frame. Only a constant quantizer of 0 is lossless."""
-    return any(re.search(rb"x264 - core .* qp=0\b", bytes(data)) for data in first.side_data)
+    return any(re.search(rb"x264 - core .* qp=0\b", bytes(data)) for data in first.side_data[:])
 
 
 def _has_frames_of(archive: Path, lossy: Path) -> bool:

@@ -35,7 +35,7 @@ class Result(NamedTuple):
     images: Path | None
     seed: int
 
-    def new_partial(self) -> "Result":
+    def new_partial(self) -> Result:
         """Returns unused names for the finished part of this result, such as street.partial-1.mp4."""
         for number in count(1):
             video = self.video.with_stem(f"{self.video.stem}{PARTIAL}{number}")

@@ -174,7 +174,7 @@ def claiming(out: Path) -> Iterator[None]:
     lock = FileLock(folder / LOCK, blocking=False, fallback_to_soft=False)  # a soft lock would outlast a kill
     try:
         lock.acquire()
-    except (Timeout, FileNotFoundError):  # the other process may have just removed the folder
+    except Timeout, FileNotFoundError:  # the other process may have just removed the folder
         raise Busy(f"{out} is being written by another process: wait for it, or choose another --out") from None
     except OSError:  # some network drives have no locks
         pass

@@ -61,7 +61,9 @@ def _decode_maps(file: Path, palette: Palette) -> dict[str, np.ndarray]:
     instance = np.frombuffer(payload, "<i4", width * height)
     images = {
         "labels": ids[distance.argmin(axis=1)][place],
-        "instances": np.unique(np.append(instance, 0), return_inverse=True)[1][:-1].astype(np.uint16),  # 0 stays 0
+        "instances": np.unique(np.pad(instance.ravel(), (0, 1)), return_inverse=True)[1][:-1].astype(
+            np.uint16
+        ),  # 0 stays 0
         "edges": np.frombuffer(payload, np.uint8, offset=instance.nbytes),
     }
     return {kind: values.reshape(height, width) for kind, values in images.items() if values.size}

@@ -91,7 +91,7 @@ class StageKeys:
         if entry.recompute.get(stage.name):
             self.shared["recompute"] = entry.recompute[stage.name]
 
-    def for_job(self, inputs: Inputs) -> "StageKeys":
+    def for_job(self, inputs: Inputs) -> StageKeys:
         """Returns the keys that apply to a job: each extra map has its own."""
         return self.map_keys[inputs["map"]] if self.map_keys else self
 

@@ -37,7 +37,7 @@ class RunRecord:
     recompute: int = 0
 
     @classmethod
-    def from_plan(cls, plan: StagePlan) -> "RunRecord":
+    def from_plan(cls, plan: StagePlan) -> RunRecord:
         keys = plan.keys
         settings = keys.entry.model_dump(mode="json", include=set(keys.stage.section_names()))
         edited: dict[str, str] = {}
@@ -49,7 +49,7 @@ class RunRecord:
         return cls(sorted(plan.chosen.values()), settings, inputs, files, edited, keys.shared.get("recompute", 0))
 
     @classmethod
-    def last(cls, stage: Stage, dataset: str, store: Store) -> "RunRecord | None":
+    def last(cls, stage: Stage, dataset: str, store: Store) -> RunRecord | None:
         """Returns the record of the output, or of the last one if it has been removed. None if the stage never ran.
 
         Results from `dvc pull` or of release 0.5 and older have no record. dvc.lock has their settings.

@@ -72,7 +72,7 @@ class TrainingKeys(StageKeys):
     def phases(self, inputs: Inputs) -> Path:
         """Returns the folder for the states of phases. Its name leaves out what the phase cache compares."""
         fields = self.key_fields(inputs)
-        sections = {**fields["parameters"], "p": None}
+        sections: dict[str, Any] = {**fields["parameters"], "p": None}
         left_out = {"parameters": sections, "device": None, "threads": None}
         with_all_settings = self.store.phases / key_of(fields | left_out)
         # Releases before 0.9 used that name for pix2pixHD in one phase.

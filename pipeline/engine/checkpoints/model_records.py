@@ -41,7 +41,7 @@ class ModelRecord:
     """Why the training must not begin."""
 
     @classmethod
-    def of_training(cls, keys: StageKeys, inputs: Inputs, upstream: Upstream) -> "ModelRecord":
+    def of_training(cls, keys: StageKeys, inputs: Inputs, upstream: Upstream) -> ModelRecord:
         entry, p = keys.entry, keys.entry.train
         stages = reachable(["train"], lambda name: STAGES[name].reads())
         sections = {name for stage in stages for name in STAGES[stage].section_names()}

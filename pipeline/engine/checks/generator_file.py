@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Iterator
 from concurrent.futures.process import BrokenProcessPool
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from pipeline import params, paths
 from pipeline.engine.checks.expected_maps import expected_kind
@@ -16,8 +16,6 @@ from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime import determinism, torchrun, user_code
 from pipeline.runtime.progress import notice_all, waiting
-
-T = TypeVar("T")
 
 STAND_INS = [MapKind(ExtraMapCondition("stand_in", channels)) for channels in (3, 1)]
 """For maps whose channels are only known once they are extracted."""
@@ -37,7 +35,7 @@ def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Itera
         yield f"a generator that works: {error}{'' if kind else guessed}"
 
 
-def in_own_process(file: object, function: Callable[..., T], *arguments: Any) -> T:
+def in_own_process[T](file: object, function: Callable[..., T], *arguments: Any) -> T:
     """Calls a function that runs the user's file. The process ends, and so frees the GPU, before this returns."""
     with closing(Worker(None, Path.cwd())) as worker, waiting(f"trying {file} on random maps"):
         try:
@@ -46,7 +44,7 @@ def in_own_process(file: object, function: Callable[..., T], *arguments: Any) ->
             raise InputError(f"{file}: the process that tried it was killed (out of memory?)") from None
 
 
-def with_possible_maps(function: Callable[[MapKind], T], kind: MapKind | None) -> T:
+def with_possible_maps[T](function: Callable[[MapKind], T], kind: MapKind | None) -> T:
     """Calls the function with `kind`, or with one stand-in after the other until it raises no InputError."""
     errors = []
     for possible in [kind] if kind else STAND_INS:

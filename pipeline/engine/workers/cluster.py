@@ -62,7 +62,7 @@ class ClusterRun:
 
 def compute_all(
     jobs: list[Job], machine: params.Machine, is_cancelled: Callable[[], bool] = lambda: False
-) -> Generator[Outcome, None, None]:
+) -> Generator[Outcome]:
     """Yields the outcomes in the order in which the jobs end. If a worker is killed, Dask gives its jobs to others."""
     folder = jobs[0].store.temporary
     folder.mkdir(exist_ok=True)

@@ -98,7 +98,7 @@ def _compute(
     return outcomes
 
 
-def start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Generator[Outcome, None, None]:
+def start(jobs: list[Job], machine: params.Machine, observer: Observer) -> Generator[Outcome]:
     """Hands the jobs to Dask or to the local pool, and yields the outcomes in the order in which the jobs end."""
     if jobs[0].processes > 1:
         jobs = [multi_gpu.wrap_in_torchrun(job, machine.stall_seconds) for job in jobs]

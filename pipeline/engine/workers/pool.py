@@ -109,7 +109,7 @@ def num_idle_workers() -> int:
 
 def compute_all(
     jobs: list[Job], machine: params.Machine, is_cancelled: Callable[[], bool] = lambda: False
-) -> Generator[Outcome, None, None]:
+) -> Generator[Outcome]:
     """Yields the outcomes in the order in which the jobs end."""
     if not jobs:
         return

@@ -14,7 +14,7 @@ from concurrent.futures.process import BrokenProcessPool
 from ctypes import c_uint64
 from multiprocessing import get_context
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from pipeline import paths, weights
 from pipeline.engine.declaration import Stage
@@ -22,8 +22,6 @@ from pipeline.engine.plan import Job
 from pipeline.engine.workers.worker import Outcome, compute, import_stages
 from pipeline.io import arrays
 from pipeline.runtime import allocator, costs, progress, source_code, subprocesses, torchrun
-
-T = TypeVar("T")
 
 EXIT_SECONDS = 5.0
 """A worker has this long to clean up before it is killed. A training first has `torchrun.SAVE_SECONDS`."""
@@ -51,7 +49,7 @@ class Worker:
     def is_running(self) -> bool:
         return self._executor is not None
 
-    def submit(self, function: Callable[..., T], *arguments: Any) -> Future[T]:
+    def submit[T](self, function: Callable[..., T], *arguments: Any) -> Future[T]:
         """Calls a function in the process, after the earlier ones. Starts a new process if the last one has ended."""
         if self._executor:
             try:
@@ -122,13 +120,13 @@ class Worker:
         """Ends the process. Another call would start a new one."""
         if self._executor is None:
             return
-        for process in list(self._executor._processes.values()):  # Python 3.14 has `kill_workers` for this
+        for process in list(self._executor._processes.values()):  # `terminate_workers` would not wait
             process.terminate()
             process.join(seconds)
             process.kill()
         manager: Any = self._executor._executor_manager_thread
         self._executor.shutdown(wait=False)
-        if manager:  # if it closes its pipe while Python 3.11 exits, that prints a traceback
+        if manager:  # if it closes its pipe while Python exits, that prints a traceback
             manager.join(timeout=1)
         self._executor, self.libraries = None, set()
 
@@ -144,7 +142,7 @@ def _set_up(parent: int, project: Path, variables: dict[str, str], heartbeats: c
     subprocesses.terminate_when(lambda: os.getppid() != parent)
 
 
-def _call(function: Callable[..., T], *arguments: Any) -> T:
+def _call[T](function: Callable[..., T], *arguments: Any) -> T:
     """Calls the function in the worker process.
 
     Ctrl-C reaches all processes of a terminal. It ends a job, but a worker that waits must not print a traceback.

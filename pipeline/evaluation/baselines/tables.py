@@ -141,7 +141,7 @@ def as_table(scores: dict[str, Any], names: Sequence[str]) -> pd.DataFrame:
     records = [{"method": name.rpartition("-")[0], **scores[name]} for name in names]
     rows = pd.DataFrame(records).astype({"method": "category"})
     groups = rows.groupby("method", sort=False, observed=True)
-    return groups.mean().join(groups.std(ddof=1), rsuffix="_std").reset_index()
+    return groups.mean().join(groups.std(ddof=1).add_suffix("_std")).reset_index()
 
 
 def _method(name: str) -> Method:

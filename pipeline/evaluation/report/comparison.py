@@ -55,7 +55,7 @@ class ComparedMethod:
     copies: range = range(0)
     """The frames of each test clip that it has copied from the real ones. Its scores may begin after them."""
 
-    def baselines(self) -> list["ComparedMethod"]:
+    def baselines(self) -> list[ComparedMethod]:
         """Returns the trivial methods that were scored together with this one."""
         labels = {key: label for key, label in method_labels(self.scores).items() if key not in ("vid2vid", REAL)}
         baseline = replace(self, settings={}, losses=None, note="", is_baseline=True)

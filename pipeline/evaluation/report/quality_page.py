@@ -280,7 +280,7 @@ def _save_pictures(
     """Saves pictures of the worst frames of the worst clips. Returns the values that the page shows beside them."""
     key, limit = flaw.key, p.limits.model_dump()[flaw.key]
     captions = []
-    worst_first = ranked[ranked[key] > 0].sort_values([key, "clip"], ascending=[False, True])
+    worst_first = ranked[ranked[key] > 0].sort_values([key, "clip"], ascending=[False, True])  # type: ignore[call-overload]
     for row in worst_first.head(p.clips).to_dict("records"):
         clip, frame = row["clip"], int(row[f"{key}_frame"])
         files = {modality: arrays.reading(folder / clip / f"{modality}.zip") for modality, folder in folders.items()}

@@ -65,7 +65,7 @@ def run(
     """Writes `index.html`, and the videos and pictures that it shows."""
     test_clips = read_index(dataset, "test")
     left_out = json.loads((evaluate / "metrics.json").read_text())["test"].get("left_out", {})
-    test_clips = test_clips[~test_clips["clip"].isin(left_out)]
+    test_clips = test_clips[~test_clips["clip"].isin(left_out)]  # type: ignore[assignment]
     longest_first = test_clips.sort_values("num_frames", ascending=False, kind="stable").to_dict("records")
     clip = longest_first[0]["clip"]
     kind = maps.for_clip(clip).kind
@@ -135,7 +135,7 @@ def training_values(train: Path, p: params.Train, media: Path | None) -> dict[st
 def _curve_values(losses: pd.DataFrame, p: params.Train) -> dict[str, Any]:
     """Returns the curves that say most, and the places at which a phase ends, in percent of their width."""
     meanings = CURVES | dict.fromkeys(p.own_terms(), "Your custom loss.")
-    curves = loss_curves(losses[["step", *(term for term in meanings if term in losses)]], from_zero=False)
+    curves = loss_curves(losses.filter(["step", *meanings]), from_zero=False)
     last = losses["step"].max()
     ends = [100 * end / last for end in accumulate(phase.steps for phase in p.phases()) if end < last]
     return {"curves": curves, "meanings": meanings, "phase_ends": ends, "last_step": last}

@@ -99,7 +99,7 @@ class ModelScores:
     """One sentence that says who wins, and on what footage."""
 
     @classmethod
-    def of(cls, scores: Mapping[str, Any], *, is_custom: bool = False, real: str = "real video") -> "ModelScores":
+    def of(cls, scores: Mapping[str, Any], *, is_custom: bool = False, real: str = "real video") -> ModelScores:
         """`scores`: the content of metrics.json. `real`: the name of the ground truth."""
         names = method_labels(scores, is_custom=is_custom)
         truth = [n for n, method in enumerate(names) if method == REAL]

@@ -49,7 +49,7 @@ def _build_transform(profile: bytes, mode: str) -> ImageCms.ImageCmsTransform | 
     try:
         source = ImageCms.ImageCmsProfile(BytesIO(profile))
         transform = ImageCms.buildTransform(source, ImageCms.createProfile("sRGB"), mode, "RGB")
-    except (ImageCms.PyCMSError, OSError):
+    except ImageCms.PyCMSError, OSError:
         return None
     colours = np.stack(np.meshgrid(*[np.arange(0, 256, 15, dtype=np.uint8)] * 3), axis=-1).reshape(18, -1, 3)
     sample = Image.fromarray(colours).convert(mode)
@@ -71,7 +71,7 @@ class MatrixProfile:
     """Converts that light to linear sRGB."""
 
     @classmethod
-    def from_image(cls, image: Image.Image) -> "MatrixProfile | None":
+    def from_image(cls, image: Image.Image) -> MatrixProfile | None:
         """Reads the profile of an image. Returns None for other kinds of profiles."""
         data = image.info["icc_profile"]
         (count,) = struct.unpack_from(">I", data, 128)  # the table of tags follows the header

@@ -18,7 +18,7 @@ REPLACED = 32.0
 """In levels of 255. A pixel that changes this much has been painted over."""
 
 
-class HidingFrame(np.ndarray):
+class HidingFrame(np.ndarray):  # type: ignore[misc]
     """An edited frame that says where the footage is blurred, removed or cut away.
 
     A result is the footage plus its change, so it keeps detail that 8-bit RGB lacks, such as text in an over-exposed

@@ -28,7 +28,7 @@ class StoredImage:
     @classmethod
     def from_array(
         cls, channels: UInt[np.ndarray, "h w channels"], profile: MatrixProfile | None = None
-    ) -> "StoredImage":
+    ) -> StoredImage:
         """Wraps an RGB or RGBA array."""
         alpha = channels[..., 3] if channels.shape[2] == 4 else None
         return cls(channels[..., :3], alpha, np.iinfo(channels.dtype).max / 255, profile)
@@ -46,9 +46,7 @@ class StoredImage:
         opacity = self.opacity()
         return round_to_uint8(self.colours()), None if opacity is None else round_to_uint8(255 * opacity)
 
-    def with_change(
-        self, before: Picture, after: Levels, hidden: Bool[np.ndarray, "h w"] | None = None
-    ) -> "StoredImage":
+    def with_change(self, before: Picture, after: Levels, hidden: Bool[np.ndarray, "h w"] | None = None) -> StoredImage:
         """Adds the change of an edit. Where it is `hidden`, the image is replaced.
 
         `before` is this image as it was read: in sRGB, and black where it is transparent.
@@ -63,7 +61,7 @@ class StoredImage:
         values = np.rint(levels * self.per_level).clip(0, np.iinfo(self.values.dtype).max).astype(self.values.dtype)
         return replace(self, values=np.where(is_changed[..., None], values, self.values))
 
-    def with_opacity(self, levels: np.ndarray) -> "StoredImage":
+    def with_opacity(self, levels: np.ndarray) -> StoredImage:
         """Multiplies the alpha channel by levels of 255."""
         opacity, highest = self.opacity(), np.iinfo(self.values.dtype).max
         alpha = levels * np.float32(highest / 255) * (1 if opacity is None else opacity)

@@ -86,7 +86,7 @@ def _read_json(path: Path, void: Sequence[int]) -> Palette:
         has_id_values = all(str(value).strip().isdecimal() or isinstance(value, float) for value in listed.values())
         pairs = [(id_, name) for name, id_ in listed.items()] if has_id_values else listed.items()
         return _palette_from_named_ids({int(id_): name for id_, name in pairs}, void)
-    except (AttributeError, KeyError, TypeError, ValueError):
+    except AttributeError, KeyError, TypeError, ValueError:
         raise InputError(
             f"{path}: does not have an id up to {VOID} for each name: "
             """use {"car": 3}, {"3": "car"}, or a config file of Mapillary Vistas"""

@@ -40,7 +40,7 @@ def open_video(path: Path) -> Iterator[tuple[Any, Any]]:
         raise BadFootage(f"{path}: is empty")
     strict = {"err_detect": "explode"}  # report damaged frames instead of repairing them silently
     try:
-        with av.open(str(path.absolute()), options=strict, metadata_errors="replace") as container:
+        with av.open(str(path.absolute()), options=strict) as container:
             stream = _video_stream(path, container)
             stream.codec_context.thread_count = 1
             stream.codec_context.options = strict
@@ -56,11 +56,12 @@ def _video_stream(path: Path, container: Any) -> Any:
         raise BadFootage(f"{path}: has no video that can be decoded")
     if stream.disposition & Disposition.attached_pic:
         raise BadFootage(f"{path}: has no video, only a cover image")
-    if stream.width * stream.height > MOST_PIXELS:
-        raise InputError(f"{path}: has {stream.width}x{stream.height} pixels, more than {MOST_PIXELS:,}: scale it down")
+    width, height = stream.codec_context.width, stream.codec_context.height
+    if width * height > MOST_PIXELS:
+        raise InputError(f"{path}: has {width}x{height} pixels, more than {MOST_PIXELS:,}: scale it down")
     videos = [video for video in container.streams.video if not video.disposition & Disposition.attached_pic]
     if len(videos) > 1:
-        notice(f"{path}: has {len(videos)} videos; only the one with {stream.width}x{stream.height} pixels is read")
+        notice(f"{path}: has {len(videos)} videos; only the one with {width}x{height} pixels is read")
     if stream.codec_context.colorspace not in SUPPORTED:
         raise BadFootage(f"{path}: stores colours in a rare way that cannot be read; convert it to BT.709 first")
     return stream
@@ -147,7 +148,7 @@ def _decode_open_gop(container: Any, stream: Any, packets: Iterator[Any]) -> Ite
     The first frames of an open GOP release reference frames of the GOP before. After a cut or a jump, these are
     missing. That harms no picture, but stops a strict decoder.
     """
-    with av.open(container.name, metadata_errors="replace") as reopened:
+    with av.open(container.name) as reopened:
         decoder: Any = reopened.streams[stream.index].codec_context
         decoder.thread_count = 1
         for packet in packets:

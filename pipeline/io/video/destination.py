@@ -37,6 +37,6 @@ def _is_own(file: Path) -> bool:
         if file.suffix.lower() in ANIMATIONS:
             with Image.open(file) as image:
                 return any(image.info.get(name) == value for name, value in ANIMATION_TAGS.items())
-        with av.open(str(file.absolute()), metadata_errors="replace") as container:
+        with av.open(str(file.absolute())) as container:
             return container.metadata.get("comment") in (GENERATED, EDITED) and "encoder" not in container.metadata
     return False

@@ -44,7 +44,7 @@ class DisplayProperties:
     """The size of stored frames."""
     stretched: int | None
     """The width to scale stored frames to, if their pixels are not square."""
-    pixel_aspect: Fraction | None
+    pixel_aspect: Fraction
     """The width of a pixel divided by its height, if the file says it."""
     colours: int | None
     """The number of the standard to read colours by, if the video does not say it."""
@@ -56,11 +56,11 @@ class DisplayProperties:
     """Whether to use the alpha channel. Transparent pixels are black."""
 
     @classmethod
-    def from_stream(cls, first: Any, stream: Any) -> "DisplayProperties":
+    def from_stream(cls, first: Any, stream: Any) -> DisplayProperties:
         """Reads the properties from a stream and its first frame."""
-        ratio = stream.sample_aspect_ratio
+        ratio = Fraction(stream.sample_aspect_ratio or 1)
         curve = hdr.CURVES.get(stream.codec_context.color_trc)
-        is_stretched = ratio and abs(ratio - 1) > LEAST_STRETCH
+        is_stretched = abs(ratio - 1) > LEAST_STRETCH
         matrix = first.side_data.get("DISPLAYMATRIX")
         a, b, _, c, d = np.frombuffer(matrix, np.int32)[:5].tolist() if matrix else (1, 0, 0, 0, 1)
         by_size = BT709 if first.height > SD_HEIGHT else None

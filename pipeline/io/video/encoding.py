@@ -84,7 +84,7 @@ def encoding(
             stream.codec_context.framerate = rate  # without it, ProRes gets no timecode
         else:
             stream = _add_stream(container, rate, crf, format)
-            stream.options |= x264 or {}
+            stream.codec_context.options |= x264 or {}
             stream.codec_context.time_base = tick
         times = _frame_times(seconds, rate, tick)
         if sound:
@@ -104,7 +104,7 @@ def encoding(
         def encode(given: Any, time: int) -> list[Any]:
             frame = _from_rgb(given, format) if isinstance(given, np.ndarray) else given
             if not stream.codec_context.is_open:
-                stream.height, stream.width = frame.height, frame.width
+                stream.codec_context.height, stream.codec_context.width = frame.height, frame.width
             frame.pts, frame.time_base = time, tick
             if format.is_prores:  # it stores these in each frame
                 frame.colorspace = format.matrix
@@ -126,7 +126,7 @@ def encoding(
 
 def is_own_result(path: Path) -> bool:
     """Returns whether the metadata of a video says that it was generated or edited with vid2vid."""
-    with suppress(av.FFmpegError), av.open(str(path.absolute()), metadata_errors="replace") as container:
+    with suppress(av.FFmpegError), av.open(str(path.absolute())) as container:
         return container.metadata.get("comment") in (GENERATED, EDITED)
     return False
 
@@ -139,13 +139,13 @@ def _from_rgb(rgb: UInt8[np.ndarray, "h w 3"], format: Format) -> Any:
 
 def _add_stream(container: Any, rate: Fraction, crf: int, format: Format) -> Any:
     stream = container.add_stream(_encoder_name(format), rate=rate)
-    stream.pix_fmt = format.pixels
-    if format.is_prores:
-        stream.options = {"profile": PRORES_4444 if format.has_full_chroma else PRORES_422_HQ}
-    else:
-        stream.options = {"crf": str(crf), "g": str(KEYFRAME_INTERVAL), "x264-params": X264_PARAMETERS}
-    stream.options |= {"threads": "1", "flags": "+bitexact"}  # the same bytes in every run
     context = stream.codec_context
+    context.pix_fmt = format.pixels
+    if format.is_prores:
+        context.options = {"profile": PRORES_4444 if format.has_full_chroma else PRORES_422_HQ}
+    else:
+        context.options = {"crf": str(crf), "g": str(KEYFRAME_INTERVAL), "x264-params": X264_PARAMETERS}
+    context.options |= {"threads": "1", "flags": "+bitexact"}  # the same bytes in every run
     context.color_range = ColorRange.JPEG if format.is_full_range else ColorRange.MPEG
     context.colorspace, context.color_primaries, context.color_trc = format.matrix, format.primaries, format.transfer
     if display := format.display:

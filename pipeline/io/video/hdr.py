@@ -10,7 +10,7 @@ from functools import cache
 from pathlib import Path
 from typing import Any
 
-import av
+import av.filter
 import numpy as np
 from jaxtyping import Float
 

@@ -5,7 +5,7 @@ from contextlib import suppress
 from itertools import chain
 from typing import Any
 
-import av
+import av.filter
 
 
 def deinterlace(frames: Iterator[Any]) -> Iterator[Any]:

@@ -69,7 +69,7 @@ class Format:
     """The orientation and the shape of the pixels; None = upright and square."""
 
     @classmethod
-    def from_stream(cls, frame: Any, stream: Any, display: DisplayProperties) -> "Format":
+    def from_stream(cls, frame: Any, stream: Any, display: DisplayProperties) -> Format:
         if display.curve:  # HDR is read as BT.709
             return cls(subsampling=None)
         # A frame of ProRes has 0 if only the container says it.
@@ -88,11 +88,11 @@ class Format:
             display=display,
         )
 
-    def as_h264(self) -> "Format":
+    def as_h264(self) -> Format:
         """Returns this format with 8 bits and 4:2:0, which all players and browsers show."""
         return replace(self, bits=8, subsampling="420", has_alpha=False)
 
-    def as_prores(self) -> "Format":
+    def as_prores(self) -> Format:
         """Returns ProRes 4444 if that keeps more, and otherwise ProRes 422 HQ. Neither has the full range."""
         needs_4444 = self.has_alpha or self.subsampling in ("444", None)
         return replace(self, bits=10, subsampling="444" if needs_4444 else "422", is_full_range=False)

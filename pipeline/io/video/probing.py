@@ -33,7 +33,7 @@ class VideoProperties:
     in_gaps: tuple[int, ...] = ()
     """The frames that only fill a gap in the timestamps."""
 
-    def is_as_fast_as(self, other: "VideoProperties") -> bool:
+    def is_as_fast_as(self, other: VideoProperties) -> bool:
         """Returns whether both have the same frame rate. 30 and 29.97 frames per second count as equal."""
         return abs(Fraction(self.frames_per_second) / Fraction(other.frames_per_second) - 1) < SAME_RATE
 
@@ -76,9 +76,9 @@ def _own_properties(path: Path, size: int, mtime_ns: int) -> VideoProperties | N
         first = decoding.first_frame(path, decoding.decode(container, stream))
         height, width = DisplayProperties.from_stream(first, stream).size
         seconds = stream.duration * stream.time_base if stream.duration else (container.duration or 0) / av.time_base
-        average, usual = stream.average_rate, stream.guessed_rate
+        average, usual = Fraction(stream.average_rate or 0), Fraction(stream.guessed_rate or 0)
     if first.interlaced_frame:  # either rate may count fields
-        usual = average if average and average < FIELDS_PER_SECOND else None
+        usual = average if average < FIELDS_PER_SECOND else Fraction(0)
     if not (seconds and average and usual) or abs(average / usual - 1) >= SAME_RATE:
         return None
     return VideoProperties(round(seconds * usual), height, width, f"{usual.numerator}/{usual.denominator}")

@@ -95,7 +95,7 @@ def decoded_at(
 
 
 @lru_cache(maxsize=1)
-def _open_indexed(path: Path, frames_per_second: float | None, version: object) -> tuple["Video", np.ndarray]:
+def _open_indexed(path: Path, frames_per_second: float | None, version: object) -> tuple[Video, np.ndarray]:
     """Returns the video and its `numbers_in_file`. They are cached, because their cost grows with its length."""
     return Video(path), numbers_in_file(path, frames_per_second)
 
@@ -220,7 +220,7 @@ class Video:
             rgb = self._rgb(frame)
             yield rgb, as_image(frame, rgb, self.display, self.format)
 
-    def with_other_reader(self) -> "Video":
+    def with_other_reader(self) -> Video:
         """Returns the same video with the opposite of `accurate`."""
         other = copy(self)
         other.accurate = not self.accurate

@@ -39,7 +39,7 @@ MOV_LANGUAGES = {
 def notices(path: Path, *, prores: bool) -> list[str]:
     """Returns what writing a video like `path` would say. Raises InputError if damaged sound would stop the writing."""
     with (
-        av.open(str(path.absolute()), metadata_errors="replace") as source,
+        av.open(str(path.absolute())) as source,
         av.open(os.devnull, "w", format="mov" if prores else "mp4") as nowhere,
     ):
         sound = Sound(path, source, start=0, dry_run=True)

@@ -31,15 +31,18 @@ class SoundEncoder:
         decoder.layout = f"{old.nb_channels} channels"
         codec, layout, rate = _choose_codec(old, decoder.rate, format_name)
         self.stream = container.add_stream(codec, rate=rate, layout=layout, bit_rate=BITS_PER_CHANNEL * old.nb_channels)
-        self.stream.options = {"mapping_family": "255"} if codec == "libopus" else {}  # 255: independent channels
+        self._encoder = self.stream.codec_context
+        self._encoder.options = {"mapping_family": "255"} if codec == "libopus" else {}  # 255: independent channels
         if codec == "flac":
-            self.stream.format = "s32"  # stored as 24 bits
+            self._encoder.format = "s32"  # stored as 24 bits
         self._resampler = av.AudioResampler()
         self._input = ("", 0, "")  # the format, rate and layout that the resampler takes
         self._end: float | None = None  # of what is encoded, in seconds
         channels = "1 channel" if old.nb_channels == 1 else f"{old.nb_channels} channels"
         self.description = f"has {channels} of {decoder.codec.canonical_name} at {decoder.rate} Hz: "
-        self.description += f"it is converted to {self.stream.codec.canonical_name} at {rate} Hz for the .{format_name}"
+        self.description += (
+            f"it is converted to {self._encoder.codec.canonical_name} at {rate} Hz for the .{format_name}"
+        )
         if old.nb_channels > 2 and old.name != layout:
             self.description += f"; the channels keep their order, but are labelled as {layout}"
         if codec == "aac" and "LFE" in _speakers(old):
@@ -49,11 +52,11 @@ class SoundEncoder:
         if (given := (frame.format.name, frame.rate, frame.layout.name)) == self._input:
             return self._encode_resampled(frame)
         packets = self._encode_resampled(None)  # the format of a broadcast can change at any time
-        layout = frame.layout if frame.layout.nb_channels == self.stream.channels else self.stream.layout
+        layout = frame.layout if frame.layout.nb_channels == self._encoder.channels else self._encoder.layout
         fill_gaps = {"async": "1"}
         if self._end is not None:
             fill_gaps["first_pts"] = str(round(self._end * frame.rate))
-        self._resampler = av.AudioResampler("dbl", layout, self.stream.rate, FRAME_SIZE, options=fill_gaps)
+        self._resampler = av.AudioResampler("dbl", layout, self._encoder.rate, FRAME_SIZE, options=fill_gaps)
         self._input = given
         return packets + self._encode_resampled(frame)
 
@@ -64,7 +67,7 @@ class SoundEncoder:
         packets = []
         for old in self._resampler.resample(frame):
             # a resampler would mix channels to relabel them
-            new = av.AudioFrame.from_ndarray(old.to_ndarray(), "dbl", self.stream.layout)
+            new = av.AudioFrame.from_ndarray(old.to_ndarray(), "dbl", self._encoder.layout)
             new.rate, new.pts, new.time_base = old.rate, old.pts, Fraction(1, old.rate)
             self._end = (old.time or 0) + old.samples / old.rate
             packets += self.stream.encode(new)

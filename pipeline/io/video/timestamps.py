@@ -90,7 +90,7 @@ def _times_of_packets(path: Path, container: Any, stream: Any) -> Times:
 
 
 def _stated_rates(stream: Any) -> list[Fraction]:
-    return [rate for rate in (stream.average_rate, stream.guessed_rate) if rate]
+    return [Fraction(rate) for rate in (stream.average_rate, stream.guessed_rate) if rate]
 
 
 def _require_complete(path: Path, container: Any, stream: Any, packets: list[_Packet], rate: float) -> None:

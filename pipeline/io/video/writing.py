@@ -308,7 +308,7 @@ def _times_and_sound(original: Video, new_rate: Fraction | None, stack: ExitStac
 
     They begin after 0 if the sound of the original begins earlier.
     """
-    source = stack.enter_context(av.open(str(original.path.absolute()), metadata_errors="replace"))
+    source = stack.enter_context(av.open(str(original.path.absolute())))
     starts = [
         float(track.start_time * track.time_base)
         for track in source.streams.audio

@@ -34,13 +34,13 @@ class Yuv420:
     """BT709 or BT601."""
 
     @classmethod
-    def from_frame(cls, frame: Any, matrix: int) -> "Yuv420":
+    def from_frame(cls, frame: Any, matrix: int) -> Yuv420:
         """Takes a frame of PyAV, without copying it."""
         luma, blue, red = (plane_array(plane, Format()) for plane in frame.planes)
         return cls(luma, blue, red, matrix)
 
     @classmethod
-    def as_shown(cls, frame: Any, display: DisplayProperties, size: tuple[int, int]) -> "Yuv420 | None":
+    def as_shown(cls, frame: Any, display: DisplayProperties, size: tuple[int, int]) -> Yuv420 | None:
         """Scales a decoded frame to this width and height. Returns None if only `display.rgb` shows it correctly."""
         matrix = MATRICES.get(display.colours or frame.colorspace)
         is_limited_420 = frame.format.name == "yuv420p" and frame.color_range != ColorRange.JPEG

@@ -1,13 +1,10 @@
 """Reads the maps that come with the raw data. The stage `clips` stores them beside the frames."""
 
 from pathlib import Path
-from typing import TypeVar
 
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
-
-Settings = TypeVar("Settings", params.Segmentation, params.Instances)
 
 
 def read(clip: Path, modality: str) -> arrays.ArrayFile:
@@ -24,7 +21,7 @@ def read(clip: Path, modality: str) -> arrays.ArrayFile:
     return maps
 
 
-def settings_for_clip(p: Settings, clip: Path) -> Settings:
+def settings_for_clip[Settings: (params.Segmentation, params.Instances)](p: Settings, clip: Path) -> Settings:
     """Chooses the backend `given` if `prefer_given` applies to the clip. Test images are always predicted."""
     path = clip / f"{params.section_name(type(p))}.zip"
     if not (p.prefer_given and path.is_file()):

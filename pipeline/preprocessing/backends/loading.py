@@ -34,7 +34,7 @@ BUILT_FROM_SOURCE = ("detectron2", "detectron2-densepose", "pyopenpose")
 def load(section: params.Backend, **passed: Any) -> Any:
     """Calls `build` of the chosen backend with its options, and with those `passed` arguments that it accepts."""
     build = _import_build(section)
-    accepted = inspect.signature(build).parameters
+    accepted = user_code.signature_of(build).parameters
     options = check_options(section) if section.own_file else section.options
     arguments = options | {name: value for name, value in passed.items() if name in accepted}
     if not section.own_file:

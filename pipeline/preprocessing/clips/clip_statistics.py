@@ -90,7 +90,7 @@ def _displacement(first: Grey, second: Grey) -> float:
     y, x = (axis.ravel() for axis in np.mgrid[tuple(slice(WINDOW // 2, side, WINDOW) for side in first.shape)])
     points = np.stack([x, y], axis=-1).astype(np.float32)
     criteria = cv2.TERM_CRITERIA_COUNT | cv2.TERM_CRITERIA_EPS, 5, 0.03
-    moved, is_found, residual = cv2.calcOpticalFlowPyrLK(  # type: ignore[call-overload]
+    moved, is_found, residual = cv2.calcOpticalFlowPyrLK(
         first, second, points, None, winSize=window, maxLevel=2, criteria=criteria
     )
     levels = first.astype(np.float32)

@@ -34,7 +34,7 @@ def write(dataset: str) -> None:
     manifest.write_table(paths.clip_list(dataset), rows, [*COLUMNS, *measured])
 
 
-def totals_per_split(rows: list[dict[str, Any]]) -> "pd.DataFrame":
+def totals_per_split(rows: list[dict[str, Any]]) -> pd.DataFrame:
     """Returns a table with the number of clips, frames, seconds and labelled frames in each split."""
     import pandas as pd
 
@@ -62,7 +62,7 @@ def describe(dataset: str) -> str:
     class_tables = {split: paths.stage(dataset, "dataset") / f"{split}_classes.csv" for split in ("train", "test")}
     if class_tables["train"].is_file():
         shares = pd.DataFrame({split: class_shares(table) for split, table in class_tables.items() if table.is_file()})
-        shares = shares[shares.max(axis="columns") > 0].sort_values("train", ascending=False)
+        shares = shares[shares.max(axis="columns") > 0].sort_values("train", ascending=False)  # type: ignore[call-overload]
         lines += [
             "",
             "Share of each class in the pixels of the dataset:",
@@ -74,7 +74,7 @@ def describe(dataset: str) -> str:
     return "\n".join(lines)
 
 
-def class_shares(class_table: Path) -> "pd.Series":
+def class_shares(class_table: Path) -> pd.Series:
     """Returns the share of each class. Names such as NA or 007 stay as they are."""
     import pandas as pd
 

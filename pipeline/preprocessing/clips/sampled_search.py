@@ -72,7 +72,7 @@ def find_clips(
 
 def _requests(
     wanted: list[range], numbers: Sequence[int], search: ShotSearch, p: params.Clips
-) -> Iterator[tuple["_VideoPart", range]]:
+) -> Iterator[tuple[_VideoPart, range]]:
     """Yields each clip with the part in which it may move. `numbers` converts frames to those of the file."""
     borders = [0, *((one.stop + other.start) // 2 for one, other in pairwise(wanted)), len(numbers)]
     for clip, (start, stop) in zip(wanted, pairwise(borders), strict=False):

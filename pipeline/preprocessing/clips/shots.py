@@ -45,7 +45,7 @@ class ShotSearch:
     name: str = ""
 
     @classmethod
-    def of(cls, sequence: SourceSequence, read: ReadPictures, num_frames: int) -> "ShotSearch":
+    def of(cls, sequence: SourceSequence, read: ReadPictures, num_frames: int) -> ShotSearch:
         values = sequence.parameters
         skips_fades = values.get("skip_fades", False)
         return cls(read, num_frames, values["scene_threshold"], skips_fades, name=sequence.name)

@@ -53,7 +53,7 @@ def field_order(path: Path) -> str | None:
 def _field_changes(path: Path) -> list[tuple[float, float]]:
     """Returns the mean change of the even and of the odd lines between some successive frames of an NTSC video."""
     with suppress(BadFootage), decoding.open_video(path) as (container, stream):  # some files cannot seek
-        if all(round(rate or 0) != 30 for rate in (stream.average_rate, stream.guessed_rate)):
+        if all(round(float(rate or 0)) != 30 for rate in (stream.average_rate, stream.guessed_rate)):
             return []
         if (container.duration or 0) > LONG_SECONDS * av.time_base:
             container.seek((container.start_time or 0) + container.duration // 2)

@@ -136,7 +136,7 @@ def _survival_by_frame(greys: Iterable[Grey], spans: Sequence[int]) -> Iterator[
     for t, grey in enumerate(greys):
         sources: dict[int, Flow] = {}  # by span: where each pixel was that many frames before
         if before is not None:
-            sources[1] = pixel_grid(HEIGHT, WIDTH) + flow.calc(grey, before, None)  # type: ignore[call-overload]
+            sources[1] = pixel_grid(HEIGHT, WIDTH) + flow.calc(grey, before, None)
         for span in (span for span in spans[1:] if span <= t):
             half = span // 2
             sources[span] = _sample(earlier_sources[-half][half], sources[half], OUTSIDE)
@@ -182,7 +182,7 @@ def _detail(grey: Grey) -> Float32[np.ndarray, "h w"]:
 
 
 def _sample(image: np.ndarray, points: Flow, outside: float) -> np.ndarray:
-    return cv2.remap(image, points, None, cv2.INTER_LINEAR, borderValue=(outside, outside))  # type: ignore[call-overload]
+    return cv2.remap(image, points, None, cv2.INTER_LINEAR, borderValue=(outside, outside))
 
 
 def _correlation(earlier: Float32[np.ndarray, "h w"], sources: Flow, detail: Float32[np.ndarray, "h w"]) -> float:
@@ -276,7 +276,7 @@ def _is_motion(greys: Sequence[Grey]) -> bool:
     residual = change = 0.0
     for before, grey in pairwise(greys):
         exposed = cv2.convertScaleAbs(before, alpha=(grey.mean() + 1) / (before.mean() + 1))
-        flow = estimator.calc(grey, exposed, None)  # type: ignore[call-overload]
+        flow = estimator.calc(grey, exposed, None)
         residual += cv2.norm(grey, warped(exposed, flow), cv2.NORM_L1)
         change += cv2.norm(grey, exposed, cv2.NORM_L1)
     return residual < MAX_FLOW_RESIDUAL * change

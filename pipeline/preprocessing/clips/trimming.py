@@ -91,7 +91,7 @@ class FrameMeasures:
     frozen: Bool[np.ndarray, " _"] = field(default_factory=lambda: np.zeros(0, bool))
 
     @classmethod
-    def of(cls, frames: Iterable[tuple[Grey, Grey]]) -> "FrameMeasures":
+    def of(cls, frames: Iterable[tuple[Grey, Grey]]) -> FrameMeasures:
         """Takes each frame in grey, and a copy that may be smaller."""
         thumbnails, excerpt_bars, black = [], [], []
         for t, (grey, small) in enumerate(frames):
@@ -110,7 +110,7 @@ class FrameMeasures:
         return cls(total + excerpt, np.array(thumbnails), bars, np.array(black))
 
     @classmethod
-    def join(cls, parts: Iterable["FrameMeasures"]) -> "FrameMeasures":
+    def join(cls, parts: Iterable[FrameMeasures]) -> FrameMeasures:
         """Returns the measures of all frames. Each part but the last must have whole excerpts."""
         total, others = np.zeros(()), []
         for part in parts:

@@ -82,7 +82,7 @@ class Condition:
     # Stored maps and models
 
     @classmethod
-    def from_file(cls, file: arrays.ArrayFile) -> "Condition | None":
+    def from_file(cls, file: arrays.ArrayFile) -> Condition | None:
         """Returns the condition whose maps a file of the stage has, or None if it has another kind."""
         return cls()
 
@@ -94,7 +94,7 @@ class Condition:
         return {self.stage: self.channels}
 
     @classmethod
-    def from_description(cls, description: dict[str, Any]) -> "Condition | None":
+    def from_description(cls, description: dict[str, Any]) -> Condition | None:
         """Returns the condition that generator.json describes, or None if the model does not see this kind."""
         return cls() if description.get(cls.stage) == cls().channels else None
 

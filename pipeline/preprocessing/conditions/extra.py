@@ -66,7 +66,7 @@ class ExtraMapCondition(Condition):
     @classmethod
     def from_clips(
         cls, name: str, p: params.ExtraMap, clips: Sequence[Path], training: Sequence[Path]
-    ) -> "ExtraMapCondition":
+    ) -> ExtraMapCondition:
         """Returns the condition for the files of all `clips`, with the range of those for `training`.
 
         Raises InputError if they differ in their channels or type.
@@ -89,7 +89,7 @@ class ExtraMapCondition(Condition):
         reverse = meaning == "relative_distance" and not inverse
         return cls(name, channels, dtype, low, high, inverse, p.input, p.stretch and not p.range, reverse)
 
-    def stretched(self, file: Path) -> "ExtraMapCondition":
+    def stretched(self, file: Path) -> ExtraMapCondition:
         """Returns this map with the range of one clip, if `stretch` is set."""
         if not self.stretch:
             return self
@@ -100,12 +100,12 @@ class ExtraMapCondition(Condition):
         (folder / FILE).write_text(json.dumps(asdict(self), indent=1))
 
     @classmethod
-    def load(cls, folder: Path) -> "ExtraMapCondition":
+    def load(cls, folder: Path) -> ExtraMapCondition:
         with as_input_error(f"{folder / FILE} is damaged or missing: run the stage extra_maps again"):
             return cls(**json.loads((folder / FILE).read_bytes()))
 
     @classmethod
-    def of_clip(cls, name: str, folder: Path) -> "ExtraMapCondition":
+    def of_clip(cls, name: str, folder: Path) -> ExtraMapCondition:
         """Returns the condition for the folder of a clip. Outside a dataset, a map has the range of its own values."""
         if folder.parent.parts[-2:] == ("extra_maps", name):
             return cls.load(folder.parent)
@@ -116,7 +116,7 @@ class ExtraMapCondition(Condition):
         return {f"extra_maps/{self.name}": asdict(replace(self, stretch=False))}
 
     @classmethod
-    def all_from_description(cls, description: dict[str, Any]) -> list["ExtraMapCondition"]:
+    def all_from_description(cls, description: dict[str, Any]) -> list[ExtraMapCondition]:
         return [cls(**description[key]) for key in sorted(description) if key.startswith("extra_maps/")]
 
     def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: DroppedBodyParts = NOTHING) -> np.ndarray:

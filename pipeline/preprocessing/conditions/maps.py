@@ -37,7 +37,7 @@ class MapKind:
         object.__setattr__(self, "conditions", tuple(filter(None, conditions)))
 
     @classmethod
-    def from_attributes(cls, attributes: dict[str, Any]) -> "MapKind":
+    def from_attributes(cls, attributes: dict[str, Any]) -> MapKind:
         return cls(
             *(kind.from_description(attributes) for kind in KINDS), *ExtraMapCondition.all_from_description(attributes)
         )
@@ -80,7 +80,7 @@ class MapKind:
         """Whether all channels are downscaled like an image. This holds for edges and extra maps."""
         return all(condition.averaged_channels == condition.channels for condition in self)
 
-    def without_labels(self) -> "MapKind":
+    def without_labels(self) -> MapKind:
         return MapKind(*(condition for condition in self if not isinstance(condition, LabelCondition)))
 
     @property
@@ -147,20 +147,20 @@ class Maps:
         object.__setattr__(self, "folders", {stage: folder for stage, folder in folders.items() if folder})
 
     @classmethod
-    def in_folder(cls, folder: Path, extra: Iterable[str] = ()) -> "Maps":
+    def in_folder(cls, folder: Path, extra: Iterable[str] = ()) -> Maps:
         """Returns the maps of a clip, if all stages have written to one folder."""
         stages = [*(kind.stage for kind in KINDS), *extra]
         return cls(**{stage: folder for stage in stages if (folder / f"{stage}.zip").is_file()})
 
     @classmethod
-    def of_clip(cls, dataset: str, clip: str) -> "Maps":
+    def of_clip(cls, dataset: str, clip: str) -> Maps:
         """Returns the maps that the stages of a dataset have made for its generator."""
         folders = {kind.stage: paths.stage(dataset, kind.stage) / clip for kind in KINDS}
         extra = paths.stage(dataset, "extra_maps").glob("[a-z]*/")
         folders |= {folder.name: folder / clip for folder in extra if ExtraMapCondition.load(folder).input}
         return cls(**{stage: folder for stage, folder in folders.items() if (folder / f"{stage}.zip").is_file()})
 
-    def for_clip(self, clip: str) -> "Maps":
+    def for_clip(self, clip: str) -> Maps:
         """Returns the maps of one clip of the dataset."""
         return Maps(**{stage: folder / clip for stage, folder in self.folders.items()})
 

@@ -1,6 +1,6 @@
 """How the maps of a model are found in a video. An exported model has these settings in finding.json."""
 
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 from pydantic import PositiveFloat, model_validator
@@ -10,7 +10,6 @@ from pipeline.params.section import Count, CountOrZero, Pixels, Section, Size
 from pipeline.preprocessing.clips.fit import SAME_ASPECT, crop_box, cropped_share
 from pipeline.runtime.progress import notice
 
-B = TypeVar("B", bound=params.Backend)
 CHANGED = "changed"
 """Stands for a user's backend that is no longer the one which made the maps of the training."""
 
@@ -80,7 +79,7 @@ class Preprocessing(Section):
         """Whether the model has learned from given pictures alone, so that nothing has to be found in a video."""
         return [(p["backend"], p.get("meaning")) for p in self.stages.values()] == [("given", "picture")]
 
-    def without_code(self) -> "Preprocessing":
+    def without_code(self) -> Preprocessing:
         """Sets backends to null that are files of a project.
 
         The folder of a model may come from anybody, so it must not run code.
@@ -97,13 +96,13 @@ class Preprocessing(Section):
         return [stage for stage, values in self.stages.items() if values["backend"] in (None, CHANGED)]
 
     @model_validator(mode="after")
-    def _stages_have_back_ends(self) -> "Preprocessing":
+    def _stages_have_back_ends(self) -> Preprocessing:
         if not all(isinstance(self.section(stage), params.Backend) for stage in self.stages):
             raise ValueError("one of the stages extracts no maps")
         return self
 
 
-def for_new_video(section: B, backend: str, **options: Any) -> B:
+def for_new_video[B: params.Backend](section: B, backend: str, **options: Any) -> B:
     """Returns the settings of a stage, with this backend if the dataset reads the maps from its raw data."""
     is_given = section.backend is None or section.backend.endswith("given")
     changes: dict[str, Any] = {"backend": backend, "options": options} if is_given else {}

@@ -205,7 +205,7 @@ def _optical_flow(start: Outline, end: Outline) -> Float32[np.ndarray, "small_h 
     dis.setFinestScale(0)
     dis.setPatchStride(4)
     dis.setVariationalRefinementAlpha(12)  # less smooth than the default, so that it follows small objects
-    return dis.calc(start, end, None)  # type: ignore[call-overload]
+    return dis.calc(start, end, None)
 
 
 def _error(now: Outline, first: Outline, flow: np.ndarray) -> np.ndarray:

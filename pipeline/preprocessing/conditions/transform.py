@@ -71,7 +71,7 @@ class Transform:
         """Returns whether it crops nothing from frames of this size."""
         return (self.rows, self.columns) == (slice(0, height), slice(0, width))
 
-    def region_before(self, crop: "Transform") -> Region:
+    def region_before(self, crop: Transform) -> Region:
         """Returns where a crop of the result is in the original frame. The `scale` must be 1."""
         top = self.rows.start + crop.rows.start
         left = self.columns.stop - crop.columns.stop if self.flipped else self.columns.start + crop.columns.start

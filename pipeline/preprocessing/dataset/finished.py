@@ -32,7 +32,7 @@ class FinishedDataset:
     """data/NAME in a project."""
 
     @classmethod
-    def open(cls, name: str | Path) -> "FinishedDataset":
+    def open(cls, name: str | Path) -> FinishedDataset:
         """Takes the name of a dataset in the current folder, or its folder."""
         places = [paths.DATA / name, Path(name).expanduser()]
         for folder in places if isinstance(name, str) else places[::-1]:
@@ -76,7 +76,7 @@ class FinishedDataset:
         if not (self.folder / "dataset" / f"{split}.parquet").is_file():
             raise self._error(f"the dataset {self.folder.name} is not finished")
         table = read_index(self.folder / "dataset", split)
-        table = table[~table["clip"].isin(excluded_clips(self.folder))].reset_index(drop=True)
+        table = table[~table["clip"].isin(excluded_clips(self.folder))].reset_index(drop=True)  # type: ignore[assignment]
         rows: list[Any] = table.to_dict("records")
         for row in rows:
             stored = self.stored_clips.get(row["clip"], {})

@@ -22,7 +22,7 @@ CAPTION = "caption"
 
 def open_dataset(
     dataset: str | Path, split: str = "train", *, frames: int = 8, maps: Sequence[str] | None = None, step: int = 1
-) -> "WindowDataset":
+) -> WindowDataset:
     """Returns all windows of `frames` successive frames of a clip.
 
     `dataset`: the name of a dataset in the current folder, or its folder.

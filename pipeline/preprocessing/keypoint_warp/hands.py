@@ -60,7 +60,7 @@ class Hand:
     """The part of the reference that begins at `corner`, with its opacity from 0 to 1."""
 
     @classmethod
-    def cut_out(cls, colours: Colours, points: Points, side: int, on_hands: Area) -> "Hand":
+    def cut_out(cls, colours: Colours, points: Points, side: int, on_hands: Area) -> Hand:
         size = body_size(points)
         own = np.append(hand_points(points, side, size), points[ARMS[side][2]])
         box = part_around(own, MARGIN * size + 3, Box(0, 0, *on_hands.shape[::-1])) or Box(0, 0, 1, 1)

@@ -48,7 +48,7 @@ class BoneStrip:
     @classmethod
     def cut_out(
         cls, rgb: Colours, joints: Points, radii: tuple[float, float], person: Area, hidden: Area, fallback: Colour
-    ) -> "BoneStrip":
+    ) -> BoneStrip:
         """Takes the bone between two joints. `radii`: the usual ones at the joints."""
         start, end = joints
         length, margin = max(1, round(abs(end - start))), round(THICKNESSES[1] * max(radii)) + 3

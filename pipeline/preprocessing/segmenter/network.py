@@ -51,7 +51,7 @@ class FrozenFeatures(nn.Module):
             del state[name]
         state.update(self.state_dict(prefix=prefix))
 
-    def train(self, mode: bool = True) -> "FrozenFeatures":
+    def train(self, mode: bool = True) -> FrozenFeatures:
         """Always stays in evaluation mode."""
         return super().train(False)
 
@@ -99,7 +99,7 @@ class Segmenter:
     @classmethod
     def untrained(
         cls, architecture: str, palette: Palette, enlarge: float, device: str, efficientnet: str = GOOGLE_EFFICIENTNET
-    ) -> "Segmenter":
+    ) -> Segmenter:
         """Returns a model with random weights, except in the frozen EfficientNet-Lite0."""
         if architecture == "efficientnet_lite0":  # the submodules have the same names as in torchvision's models
             backbone = FrozenFeatures(efficientnet)
@@ -109,13 +109,13 @@ class Segmenter:
         return cls(network.to(device), palette, architecture, enlarge, efficientnet)
 
     @staticmethod
-    def linear(backbone: patches.PatchFeatures, palette: Palette, layer: patches.PatchClassifier) -> "Segmenter":
+    def linear(backbone: patches.PatchFeatures, palette: Palette, layer: patches.PatchClassifier) -> Segmenter:
         """Returns a model of DINOv2 and a layer that `patches.fit_classifier` has made."""
         network = nn.ModuleDict({"backbone": backbone, "classifier": layer}).requires_grad_(False)
         return PatchSegmenter(network.to(layer.weight.device), palette, "dinov2", enlarge=1.0)
 
     @classmethod
-    def load(cls, path: Path, device: str) -> "Segmenter":
+    def load(cls, path: Path, device: str) -> Segmenter:
         """Loads a checkpoint that `save` has written, for inference."""
         metadata = read_metadata(path)
         if metadata["architecture"] == "transformers":
@@ -218,7 +218,7 @@ class FineSegmenter(Segmenter):
     @classmethod
     def untrained(
         cls, architecture: str, palette: Palette, enlarge: float, device: str, efficientnet: str = GOOGLE_EFFICIENTNET
-    ) -> "FineSegmenter":
+    ) -> FineSegmenter:
         with_dinov2 = architecture == "fine_dinov2"
         backbone = hypercolumns.Hypercolumns(enlarge, with_dinov2=with_dinov2, efficientnet=efficientnet)
         classifier = hypercolumns.PixelClassifier(backbone.channels, len(palette.learned))

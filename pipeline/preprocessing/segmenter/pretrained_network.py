@@ -38,7 +38,7 @@ class PretrainedNetwork(nn.Module):
         self.channels = list(range(len(self.names)) if channels is None else channels)
 
     @classmethod
-    def from_packed(cls, weights: Path, settings: dict[str, str], channels: Sequence[int]) -> "PretrainedNetwork":
+    def from_packed(cls, weights: Path, settings: dict[str, str], channels: Sequence[int]) -> PretrainedNetwork:
         """Inverts `packed`. `weights` is a file with the tensors."""
         with TemporaryDirectory() as folder:
             for name, text in settings.items():

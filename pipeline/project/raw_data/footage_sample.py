@@ -9,7 +9,6 @@ from functools import partial
 from itertools import islice
 from math import ceil
 from pathlib import Path
-from typing import TypeVar
 
 from pipeline.errors import BadFootage
 from pipeline.io import video
@@ -18,8 +17,6 @@ from pipeline.preprocessing.clips import scene_cuts, transitions, trimming
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.runtime.progress import track
 from pipeline.vision.boxes import Box
-
-T = TypeVar("T")
 
 WHOLE_PIXELS = 800_000_000
 FRAME_OVERHEAD = 400_000
@@ -45,7 +42,7 @@ def is_long(videos: Sequence[Path]) -> bool:
     return pixels > WHOLE_PIXELS
 
 
-def spread(values: Sequence[T]) -> Sequence[T]:
+def spread[T](values: Sequence[T]) -> Sequence[T]:
     """Returns at most EXCERPTS evenly spaced values: the videos to sample."""
     return values[:: max(1, ceil(len(values) / EXCERPTS))]
 

@@ -7,7 +7,7 @@ from functools import partial
 from itertools import islice
 from math import ceil
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 from jaxtyping import UInt8
@@ -41,9 +41,6 @@ from pipeline.project.raw_data.known_datasets import KnownDataset
 from pipeline.project.raw_data.sequence_table import SequenceRow
 from pipeline.runtime.progress import notice, track
 from pipeline.tasks import Task
-
-T = TypeVar("T", bound=params.Source)
-
 
 FEW_COLOURS = 32
 """A picture that looks like labels consists mostly of at most this many colours."""
@@ -339,7 +336,7 @@ def with_face(source: params.Videos | params.Frames, all_params: Params) -> para
     return _from_catalog(params.FaceForensics, "faceforensics", all_params, **kept, folders=["."], test_share=0.0)
 
 
-def _from_catalog(cls: type[T], name: str, all_params: Params, **changes: Any) -> T:
+def _from_catalog[T: params.Source](cls: type[T], name: str, all_params: Params, **changes: Any) -> T:
     """Returns the source of an entry of the catalog with these changes."""
     source = all_params.example(name).source
     assert isinstance(source, cls)

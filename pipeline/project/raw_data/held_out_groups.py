@@ -30,7 +30,7 @@ class GroupChoice:
     prefers_small: bool = False
     """For other trainers, which use all footage, and whose splits do not change between releases."""
 
-    def within(self, test_frames: int) -> "GroupChoice":
+    def within(self, test_frames: int) -> GroupChoice:
         """Returns the choice with as many test sequences as have a whole clip in this many frames, but at least 3."""
         return replace(self, max_tested=max(3, test_frames // CLIP_FRAMES[0][0]))
 

@@ -37,7 +37,7 @@ class Square:
     @classmethod
     def from_centre_and_edge(
         cls, centre: Float[np.ndarray, "2"], edge: Float[np.ndarray, "2"], enlarge: float = 1.0
-    ) -> "Square":
+    ) -> Square:
         """Returns a square in which `edge` is the middle of the upper side. `enlarge` then makes it larger."""
         (x, y), (right, down) = centre.tolist(), (edge - centre).tolist()
         return cls(x, y, 2 * enlarge * hypot(right, down), atan2(right, -down))

@@ -37,7 +37,7 @@ def write(*names, num_frames=40, rate=25, codec="libx264", options=None):
         (path := Path("raw", name)).parent.mkdir(parents=True, exist_ok=True)
         with av.open(str(path), "w") as file:
             stream = file.add_stream(codec, rate, options={"preset": "ultrafast", **(options or {})})
-            stream.width, stream.height = 64, 32
+            stream.codec_context.width, stream.codec_context.height = 64, 32
             for rgb in pan(num_frames, seed=[*name.encode()], width=64, height=32):
                 file.mux(stream.encode(av.VideoFrame.from_ndarray(rgb)))
             file.mux(stream.encode())

@@ -43,7 +43,7 @@ class Trackers:
         self.seen: list[int] = []
         self.hidden: set[int] = set()
 
-    def __call__(self, rgb: np.ndarray, pixels: np.ndarray, device: str) -> "StandIn":
+    def __call__(self, rgb: np.ndarray, pixels: np.ndarray, device: str) -> StandIn:
         return StandIn(self, row=int(np.argwhere(pixels)[0, 0]))
 
 

@@ -49,7 +49,7 @@ class Misalignment:
     shift: Float32[np.ndarray, "2"]
 
     @classmethod
-    def find(cls, saved: Picture, frame: Picture) -> "Misalignment | None":
+    def find(cls, saved: Picture, frame: Picture) -> Misalignment | None:
         """Returns how a keyframe is shifted and scaled against its frame, which has the same size.
 
         Returns None if it lies on its frame, or cannot be aligned with it.

@@ -219,7 +219,7 @@ class _DoubtfulKeyframe:
     """Its likeness to frame t after it has been aligned."""
 
     @classmethod
-    def from_file(cls, file: KeyframeFile) -> "_DoubtfulKeyframe":
+    def from_file(cls, file: KeyframeFile) -> _DoubtfulKeyframe:
         aligned_fit = likeness(edges(file.keyframe.edited), edges(file.keyframe.source))
         return cls(file.path.name, file.t, _edges_of_keyframe(file.path, file.keyframe.source), aligned_fit)
 

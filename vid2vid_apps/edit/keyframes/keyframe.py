@@ -87,14 +87,14 @@ class Keyframe:
     limits: tuple[Limit, ...] = ()
 
     @classmethod
-    def unedited(cls, source: Picture) -> "Keyframe":
+    def unedited(cls, source: Picture) -> Keyframe:
         """Returns a keyframe that changes nothing, for a frame that has only strokes."""
         return cls(source, source, np.zeros(source.shape[:2], np.uint8), "paint")
 
     @classmethod
     def from_saved(
         cls, source: Picture, saved: Picture, how: SavedAs = SavedAs.LOSSLESS, other_readings: Sequence[Picture] = ()
-    ) -> "Keyframe":
+    ) -> Keyframe:
         """Keeps the edit in `saved`, and nothing else. `other_readings`: the same frame, as other readers return it.
 
         A lossless keyframe is used as it is, unless a known conversion explains how the rest of it differs from the
@@ -118,7 +118,7 @@ class Keyframe:
             return as_saved
         return cls(source, np.where(near[..., None] > 0, round_to_uint8(source + difference), source), near)
 
-    def transferred_to(self, frame: Picture) -> "Keyframe":
+    def transferred_to(self, frame: Picture) -> Keyframe:
         """Returns the same change of a copy of `source`, which may be compressed, scaled, or read more accurately."""
         if frame.shape == self.source.shape:
             return replace(self, source=frame, edited=transfer_change(frame, self.source, self.edited))

@@ -51,7 +51,7 @@ class Residual:
     """1 far from the edit."""
 
     @classmethod
-    def from_keyframe(cls, keyframe: Keyframe, network_change: Change) -> "Residual":
+    def from_keyframe(cls, keyframe: Keyframe, network_change: Change) -> Residual:
         size, small_size = keyframe.source.shape[1::-1], small_grey(keyframe.source).shape[::-1]
         residual = keyframe.edited.astype(np.float32) - keyframe.source - resized(network_change, size)
         coarse = cv2.GaussianBlur(resized(residual, small_size), (0, 0), 2)

@@ -47,10 +47,10 @@ class FlowStep:
     from_before: Flow
 
     @classmethod
-    def from_frames(cls, before: Grey, now: Grey) -> "FlowStep":
+    def from_frames(cls, before: Grey, now: Grey) -> FlowStep:
         return cls(optical_flow(now, before), optical_flow(before, now))
 
-    def reversed(self) -> "FlowStep":
+    def reversed(self) -> FlowStep:
         return FlowStep(self.from_before, self.to_before)
 
     def agreement(self) -> Weight:
@@ -77,7 +77,7 @@ class FlowChain:
             drift = cv2.GaussianBlur(optical_flow(frame, warped(self._keyframe, to_keyframe)), (0, 0), 2)
             to_keyframe = drift + warped(to_keyframe, drift)
         self._consistency = warped(self._consistency, step.to_before) * step.agreement()
-        is_inside = cv2.inRange(to_keyframe + pixel_grid(*frame.shape), (-1, -1), frame.shape[::-1]) > 0  # type: ignore[call-overload]
+        is_inside = cv2.inRange(to_keyframe + pixel_grid(*frame.shape), (-1, -1), frame.shape[::-1]) > 0
         looks_alike = similarity(warped(self._keyframe, to_keyframe), frame, blur=2.5, levels=APPEARANCE)
         trust = np.maximum(self._consistency, LEAST_CONSISTENCY) * is_inside * looks_alike
         self.current = Correspondence(to_keyframe, cv2.GaussianBlur(trust, (0, 0), 1.5))

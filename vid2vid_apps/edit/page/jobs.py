@@ -9,11 +9,10 @@ from collections.abc import Callable, Hashable, Iterable, Iterator
 from contextlib import contextmanager
 from enum import IntEnum
 from threading import Thread
-from typing import Any, TypeVar
+from typing import Any
 
 from pipeline.errors import InputError
 
-T = TypeVar("T")
 PAUSE = 0.02
 """In seconds: how often a waiting job looks whether it may continue."""
 
@@ -39,7 +38,7 @@ class Cancelled(Exception):
 class PageJob:
     """A slow step, with its progress and its result."""
 
-    def __init__(self, jobs: "Jobs", job_id: Hashable, title: str, priority: Priority) -> None:
+    def __init__(self, jobs: Jobs, job_id: Hashable, title: str, priority: Priority) -> None:
         self.id, self.title, self.priority = job_id, title, priority
         self.result: Any = None
         """The work may set it early, to what it has so far."""
@@ -68,7 +67,7 @@ class PageJob:
         if self.is_cancelled:
             raise Cancelled
 
-    def with_progress(self, items: Iterable[T], total: int | None = None) -> Iterator[T]:
+    def with_progress[T](self, items: Iterable[T], total: int | None = None) -> Iterator[T]:
         """Calls `wait_for_turn` before each item. With a total, also counts the progress."""
         for done, item in enumerate(items, start=1):
             self.wait_for_turn()

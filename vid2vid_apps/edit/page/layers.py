@@ -58,7 +58,7 @@ class ShotLayers:
         saved: SavedEdit,
         keyframes: Mapping[int, PageJob],
         context: Context,
-        earlier: "ShotLayers | None",
+        earlier: ShotLayers | None,
     ) -> None:
         """Asks for the jobs that the shot needs, and builds its layers from what they have so far.
 

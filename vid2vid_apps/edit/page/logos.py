@@ -32,7 +32,7 @@ class Logo(BaseModel, frozen=True):
     opacity: Opacity
 
     @classmethod
-    def from_picture(cls, picture: Strokes, corners: Corners, opacity: float = 1.0) -> "Logo":
+    def from_picture(cls, picture: Strokes, corners: Corners, opacity: float = 1.0) -> Logo:
         return cls.model_construct(png=encode_png(picture), corners=corners, opacity=opacity)
 
     def placed(self, size: tuple[int, int]) -> Strokes:
@@ -48,7 +48,7 @@ def read_logos(file: Path) -> list[Logo]:
     """Returns the logos of a frame. Without a readable file there are none, and they are moved like other paint."""
     try:
         return TypeAdapter(list[Logo]).validate_json(file.read_bytes())
-    except (FileNotFoundError, ValidationError):
+    except FileNotFoundError, ValidationError:
         return []
 
 

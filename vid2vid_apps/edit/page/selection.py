@@ -74,7 +74,7 @@ class ClickSelection:
         with self._lock:
             return self._selector_at(t).smaller(mask, *point)
 
-    def _selector_at(self, t: int) -> "Selector":
+    def _selector_at(self, t: int) -> Selector:
         from vid2vid_apps.shared.tracking.selector import Selector
 
         if not self._selector or self._selector[0] != t:

@@ -294,7 +294,7 @@ class Decal:
         suspected *= self.sample(np.ones_like(self.mask), points) > 0.5
         return 1 - occlusion(now, expected * share, suspected, round(3 * self.patch.step)), share
 
-    def repeats(self, other: "Decal") -> bool:
+    def repeats(self, other: Decal) -> bool:
         """Returns whether this paint is only a piece of another keyframe's, unchanged and where that is drawn anyway.
 
         The rest of it was hidden in this keyframe.

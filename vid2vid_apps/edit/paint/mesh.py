@@ -70,7 +70,7 @@ class Patch:
     """Pixels of the keyframe for each pixel of the patch."""
 
     @classmethod
-    def around(cls, mask: UInt8[np.ndarray, "h w"]) -> "Patch":
+    def around(cls, mask: UInt8[np.ndarray, "h w"]) -> Patch:
         left, top, width, height = Box.around_mask(mask)
         margin = max(LEAST_MARGIN, round(MARGIN * max(width, height)))
         step = max(1.0, (max(width, height) + 2 * margin) / PATCH_SIDE)
@@ -227,7 +227,8 @@ class MeshFit:
         step = np.zeros(len(bend))
         for iteration in range(ITERATIONS):
             matrix, gradient = self._normal_equations(np.sum([_block_sums(moved, *view) for view in views], axis=0))
-            step -= cv2.solve(matrix + prior, gradient + pull + prior @ step, flags=cv2.DECOMP_CHOLESKY)[1].ravel()
+            column = (gradient + pull + prior @ step)[:, None]
+            step -= cv2.solve(matrix + prior, column, flags=cv2.DECOMP_CHOLESKY)[1].ravel()
             shift = cv2.merge(list(step.reshape(2, *patch.nodes.shape[:2]).astype(np.float32)))
             if iteration < ITERATIONS - 1:
                 moved = sample_at(now, pixel_grid(*now.shape) + patch.at(shift, patch.pixels), cv2.INTER_CUBIC)

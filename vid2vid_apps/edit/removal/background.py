@@ -16,7 +16,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from pathlib import Path
-from typing import TypeVar
 
 import cv2
 import numpy as np
@@ -32,8 +31,6 @@ from vid2vid_apps.edit.removal.filling import FilledHole, Filling
 from vid2vid_apps.edit.removal.patches import Margins, Window
 from vid2vid_apps.edit.removal.source_search import SourceSearch
 from vid2vid_apps.shared.shots import Shot, edited_code_fields, pixel_hash
-
-T = TypeVar("T")
 
 VERSION = 2
 """Raise it when a change of the code changes backgrounds, so that stored ones are not used."""
@@ -170,7 +167,7 @@ def _whole_window(hole: Hole, t: int, rgb: Picture) -> Window:
     return Window(Box(0, 0, width, height), mask.shape, rgb, mask, others, painted)
 
 
-def _with_progress(items: Iterable[T], shot: Shot, title: str) -> Iterator[T]:
+def _with_progress[T](items: Iterable[T], shot: Shot, title: str) -> Iterator[T]:
     for item in track(items, shot.title(title), len(shot.frames)):
         shot.check_cancelled()
         yield item

@@ -40,7 +40,7 @@ class Margins:
     ring: int
 
     @classmethod
-    def for_shape(cls, shape: tuple[int, ...]) -> "Margins":
+    def for_shape(cls, shape: tuple[int, ...]) -> Margins:
         widths = [max(MIN_WIDTH, round(share * max(shape))) for share in (GROWTH, FEATHER, RING)]
         return cls(*np.cumsum(widths).tolist())
 
@@ -57,7 +57,7 @@ class Window:
     painted: Area
     """Here, `rgb` has the pixels of a plate."""
 
-    def around_mask(self, margin: int) -> "Window":
+    def around_mask(self, margin: int) -> Window:
         box = Box.around_mask(self.mask, margin)
         rgb, mask, others, painted = (
             image[box.slices].copy() for image in (self.rgb, self.mask, self.others, self.painted)

@@ -3,7 +3,6 @@
 import pickle
 from collections.abc import Iterator
 from pathlib import Path
-from typing import Generic, TypeVar
 
 import cv2
 import numpy as np
@@ -15,14 +14,12 @@ from pipeline.vision.boxes import Box
 from pipeline.vision.warping import Flow, sample_at
 from vid2vid_apps.edit.removal.source_map import NOWHERE
 
-T = TypeVar("T")
-
 CODEC = Blosc(cname="lz4", clevel=1, shuffle=Blosc.NOSHUFFLE)
 ROW_LENGTH = 256
 """Points are sampled in rows of this length, because OpenCV limits the sides of an image."""
 
 
-class PerFrame(Generic[T]):
+class PerFrame[T]:
     """Like a dict from frame numbers to values, in a new private folder."""
 
     def __init__(self, folder: Path) -> None:
@@ -68,7 +65,7 @@ class Crops:
         box = self._boxes[t]
         crop = np.memmap(self._folder / str(t), np.uint8, "r", shape=(box.height, box.width, 3))
         rows = np.resize(points, (-(-len(points) // ROW_LENGTH), ROW_LENGTH, 2))
-        return sample_at(crop, cv2.subtract(rows, (box.left, box.top)), cv2.INTER_CUBIC)  # type: ignore[call-overload]
+        return sample_at(crop, cv2.subtract(rows, (box.left, box.top)), cv2.INTER_CUBIC)
 
 
 def _pixels_by_frame(frame: np.ndarray) -> Iterator[tuple[int, np.ndarray]]:

@@ -40,7 +40,7 @@ class SourceMap:
     """Frame numbers move by whole pixels. This is the rest, without which they would stay behind in a slow pan."""
 
     @classmethod
-    def empty(cls, height: int, width: int) -> "SourceMap":
+    def empty(cls, height: int, width: int) -> SourceMap:
         zero = np.zeros((height, width, 2), np.float32)
         return cls(np.full((height, width), NOWHERE, np.float32), zero, np.zeros((height, width), bool), zero)
 
@@ -48,7 +48,7 @@ class SourceMap:
     def found(self) -> Area:
         return self.frame != NOWHERE
 
-    def carried(self, flow: Flow) -> "SourceMap":
+    def carried(self, flow: Flow) -> SourceMap:
         """Returns the map of a neighbouring frame, whose flow leads to this one."""
         if not flow.any():
             return self
@@ -91,7 +91,7 @@ class SourceMap:
         offset = sample_at(self.offset, points, cv2.INTER_LINEAR)
         return frame, _replace_in_area(offset, sample_at(self.offset, nearest, cv2.INTER_NEAREST), mixed)
 
-    def with_source(self, t: int, area: Area, doubtful: Area) -> "SourceMap":
+    def with_source(self, t: int, area: Area, doubtful: Area) -> SourceMap:
         """Returns the map with its own frame t as the source in the area."""
         zero = np.zeros_like(self.offset)
         frame = np.where(area, np.float32(t), self.frame)
@@ -100,7 +100,7 @@ class SourceMap:
             frame, _replace_in_area(self.offset, zero, area), doubtful, _replace_in_area(self.rounding, zero, area)
         )
 
-    def only(self, area: Area) -> "SourceMap":
+    def only(self, area: Area) -> SourceMap:
         """Returns the map of this area alone, without the rounding. It compresses well."""
         zero = np.zeros_like(self.offset)
         return SourceMap(

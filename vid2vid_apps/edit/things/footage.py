@@ -31,7 +31,7 @@ class MarkedFootage:
     """Of all frames."""
     shots: Sequence[range]
 
-    def found_in(self, thumbnails: Thumbnails, size: tuple[int, ...], model: str) -> "MarkedFootage":
+    def found_in(self, thumbnails: Thumbnails, size: tuple[int, ...], model: str) -> MarkedFootage:
         """Returns the things and the shots of a trimmed, scaled or compressed copy.
 
         Raises InputError for any other video.
@@ -79,7 +79,7 @@ class MarkedFootage:
         }
 
     @classmethod
-    def from_arrays(cls, stored: Mapping[str, np.ndarray]) -> "MarkedFootage | None":
+    def from_arrays(cls, stored: Mapping[str, np.ndarray]) -> MarkedFootage | None:
         if "things" not in stored:
             return None
         things = from_json(json.loads(str(stored["things"])), stored["masks"])

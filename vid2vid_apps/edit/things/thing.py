@@ -31,7 +31,7 @@ class MarkedThing:
     frames: range = ALWAYS
     """Where something is done with it."""
 
-    def restrict_to_shot(self, shot: range) -> "MarkedThing":
+    def restrict_to_shot(self, shot: range) -> MarkedThing:
         """Returns the thing with only the masks of this shot.
 
         Without any masks, the thing is not in the shot. A still mask also holds across cuts.
@@ -42,7 +42,7 @@ class MarkedThing:
             masks = {shot.start: self.masks[nearest_frame]}
         return replace(self, masks=masks)
 
-    def moved(self, offset: int, size: tuple[int, ...]) -> "MarkedThing":
+    def moved(self, offset: int, size: tuple[int, ...]) -> MarkedThing:
         """Returns the thing in a copy of its footage that has another start and size."""
         masks = {t + offset: resized(mask, size) for t, mask in self.masks.items()}
         return replace(self, masks=masks, frames=range(self.frames.start + offset, self.frames.stop + offset))

@@ -68,7 +68,7 @@ class Sighting:
     """The logarithm of the colour at each bone."""
 
     @classmethod
-    def from_keypoints(cls, keypoints: np.ndarray, rgb: Picture) -> "Sighting":
+    def from_keypoints(cls, keypoints: np.ndarray, rgb: Picture) -> Sighting:
         (body,) = skeleton.smooth_skeletons(keypoints[None])
         return cls(keypoints, body, np.log(np.median(body.colours(rgb), axis=1) + np.float32(DARK)))
 

@@ -119,7 +119,7 @@ class Backdrop:
     """They are outside of the background."""
 
     @classmethod
-    def read(cls, clip: Path) -> "Backdrop | None":
+    def read(cls, clip: Path) -> Backdrop | None:
         """Reads the backdrop of a clip. Returns None if the clip is not one of a cut-out person."""
         if not (clip / FILE).is_file():
             return None

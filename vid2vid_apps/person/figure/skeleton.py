@@ -90,10 +90,10 @@ class Skeleton:
     height: float
     """The height of the person if they stood upright, in pixels."""
 
-    def moved(self, factor: float, offset: complex) -> "Skeleton":
+    def moved(self, factor: float, offset: complex) -> Skeleton:
         return Skeleton((self.points * factor + offset).astype(np.complex64), float(self.height * factor))
 
-    def mirrored(self, width: int) -> "Skeleton":
+    def mirrored(self, width: int) -> Skeleton:
         return Skeleton(width - 1 - self.points[MIRRORED].conj(), self.height)
 
     @property
@@ -132,7 +132,7 @@ class Skeleton:
         covered = self.colours(outline[..., None] * np.uint8(255)).mean(axis=(1, 2)) / 255
         return bool(covered[[HEAD, TORSO]].min() >= LEAST_COVERED)
 
-    def transfer(self, pixels: Pixels, other: "Skeleton") -> Complex64[np.ndarray, "bones h w"]:
+    def transfer(self, pixels: Pixels, other: Skeleton) -> Complex64[np.ndarray, "bones h w"]:
         """Returns where each bone takes the pixels in the other pose.
 
         Bones stretch, but keep their thickness. The head is rigid.

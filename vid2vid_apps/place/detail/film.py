@@ -54,7 +54,7 @@ class Warped:
     """1 where it is wrong, because the flow has missed something."""
 
     @classmethod
-    def from_keyframe(cls, keyframe: BackgroundKeyframe) -> "Warped":
+    def from_keyframe(cls, keyframe: BackgroundKeyframe) -> Warped:
         return cls(keyframe.picture.astype(np.float32), np.zeros_like(keyframe.warp_blur))
 
 

@@ -62,7 +62,7 @@ class GuideLayout:
     objects: Area
 
     @classmethod
-    def from_frame(cls, frame: SmallPlaceFrame, size: tuple[int, int], object_classes: Sequence[int]) -> "GuideLayout":
+    def from_frame(cls, frame: SmallPlaceFrame, size: tuple[int, int], object_classes: Sequence[int]) -> GuideLayout:
         ids = frame.label, (np.zeros_like(frame.label) if frame.instance is None else frame.instance)
         label, instance = (cv2.resize(id_map, size, interpolation=cv2.INTER_NEAREST_EXACT) for id_map in ids)
         return cls(resized(frame.rgb, size).astype(np.float32), label, instance, np.isin(label, object_classes))
@@ -71,7 +71,7 @@ class GuideLayout:
     def near_objects(self) -> Area:
         return grown(self.objects, OBJECT_MARGIN)
 
-    def background(self) -> "GuideLayout":
+    def background(self) -> GuideLayout:
         """Returns the frame without its objects. The nearest class and a smooth colour fill their places."""
         hidden = self.near_objects
         if hidden.all() or not hidden.any():

@@ -50,7 +50,7 @@ class MeanFlow:
     """The last one is for all other classes."""
 
     @classmethod
-    def from_examples(cls, examples: Iterable[tuple[GuideLayout, Flow, Picture]]) -> "MeanFlow":
+    def from_examples(cls, examples: Iterable[tuple[GuideLayout, Flow, Picture]]) -> MeanFlow:
         """Averages the flow of frames, each given with its flow and its real pixels.
 
         The flow counts where they have texture, which is where it can be seen.

@@ -66,7 +66,7 @@ class Outline:
     colours: Float32[np.ndarray, "side side 3"]
 
     @classmethod
-    def from_area(cls, label: int, area: Area, rgb: Colours) -> "Outline":
+    def from_area(cls, label: int, area: Area, rgb: Colours) -> Outline:
         box = Box.around_mask(area)
         shape, colours = (
             cv2.resize(image[box.slices], (THUMBNAIL,) * 2, interpolation=cv2.INTER_AREA)
@@ -93,7 +93,7 @@ class Outline:
         filled_share = self.area.sum(axis=0)[columns] / self.size[1]
         return int(columns[np.argmin(filled_share + 2 * from_middle**2)])
 
-    def split_at_columns(self, cuts: list[float], rgb: Colours) -> list["Outline"]:
+    def split_at_columns(self, cuts: list[float], rgb: Colours) -> list[Outline]:
         """Returns the segments between these columns. Cars that touch have one outline."""
         number = np.searchsorted(cuts, np.arange(self.area.shape[1]) + 0.5)
         return [

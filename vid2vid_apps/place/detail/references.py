@@ -36,7 +36,7 @@ class PlaceReferences:
     motion: MeanFlow
 
     @classmethod
-    def from_examples(cls, examples: Iterable[TrainingFrame], object_classes: Sequence[int]) -> "PlaceReferences":
+    def from_examples(cls, examples: Iterable[TrainingFrame], object_classes: Sequence[int]) -> PlaceReferences:
         pictures, frames, moving = [], [], []
         for example in examples:
             layout = GuideLayout.from_frame(
@@ -105,7 +105,7 @@ class PlaceReferences:
         np.savez_compressed(file, **values)
 
     @classmethod
-    def load(cls, file: Path) -> "PlaceReferences":
+    def load(cls, file: Path) -> PlaceReferences:
         with as_input_error(f"{file} is damaged: retrain the model, or export it again"), np.load(file) as stored:
             frames = list(map(SmallPlaceFrame, stored["generated"], stored["label"], stored["instance"]))
             pictures = [decode_jpeg(stored[f"jpeg_{n}"]) for n in range(len(frames))]

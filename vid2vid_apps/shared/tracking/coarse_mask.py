@@ -23,11 +23,11 @@ class CoarseMask:
     """The confidence, from 0 to 1: see `shots.LOST`."""
 
     @classmethod
-    def from_logits(cls, window: Box, logits: Float[np.ndarray, "_ _"], coverage: float) -> "CoarseMask":
+    def from_logits(cls, window: Box, logits: Float[np.ndarray, "_ _"], coverage: float) -> CoarseMask:
         return cls(window, np.clip(np.round(logits * STEPS), -127, 127).astype(np.int8), coverage)
 
     @classmethod
-    def absent(cls, coverage: float) -> "CoarseMask":
+    def absent(cls, coverage: float) -> CoarseMask:
         return cls(Box(0, 0, 1, 1), np.full((1, 1), -127, np.int8), coverage)
 
     @property

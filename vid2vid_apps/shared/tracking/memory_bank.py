@@ -73,7 +73,7 @@ class MemoryBank:
         )
 
     @torch.inference_mode()
-    def with_frame(self, prediction: Prediction) -> "MemoryBank":
+    def with_frame(self, prediction: Prediction) -> MemoryBank:
         """Returns a memory that also has this frame."""
         logits = torch.from_numpy(prediction.logits).to(self._model.device)
         mask = F.interpolate(logits[None, None], (SIDE, SIDE), mode="bilinear")[0, 0].sigmoid()

@@ -56,7 +56,7 @@ class TrackerState:
     full_size: Float[np.ndarray, "2"]
     """The largest recent width and height of the box."""
 
-    def advance(self, candidate: MaskCandidate) -> "TrackerState":
+    def advance(self, candidate: MaskCandidate) -> TrackerState:
         """Returns the state after one more frame.
 
         Unsure frames are not remembered: they would teach SAM the wrong object.

@@ -17,7 +17,7 @@ def build(preset: Literal["ultrafast", "fast", "medium"]) -> Measure:
         source: UInt8[np.ndarray, "b h w 3"], target: UInt8[np.ndarray, "b h w 3"]
     ) -> Float32[np.ndarray, "b h w 2"]:
         pairs = zip(map(_grey, source), map(_grey, target), strict=True)
-        return np.stack([dis.calc(start, end, None) for start, end in pairs])  # type: ignore[call-overload]
+        return np.stack([dis.calc(start, end, None) for start, end in pairs])
 
     return measure
 

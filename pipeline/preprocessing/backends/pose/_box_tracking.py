@@ -70,7 +70,7 @@ class Body:
     found_in: Square
 
     @classmethod
-    def find(cls, rgb: Frame, region: Square) -> "Body":
+    def find(cls, rgb: Frame, region: Square) -> Body:
         points, score = network("person_points").points(rgb, region, values=5)
         joints = points[:HIPS, :2].clip(0, rgb.shape[1::-1])
         return cls(points, score, np.concatenate([joints.min(axis=0), joints.max(axis=0)]), region)
@@ -90,7 +90,7 @@ class Body:
         """The probability of each point to be in the frame."""
         return expit(self.points[:, IN_FRAME].clip(-50, 50))
 
-    def continues(self, other: "Body") -> bool:
+    def continues(self, other: Body) -> bool:
         """Returns whether it can be the body that a neighbouring frame has."""
         return self.score >= MIN_SCORE and 1 / MAX_GROWTH < self.region.side / other.region.side < MAX_GROWTH
 
@@ -107,7 +107,7 @@ class Body:
         is_far = ((position < box[:2] - margin) | (position > box[2:] + margin)).any(axis=1)
         return is_far & (self.in_frame >= MIN_SCORE)
 
-    def is_same(self, other: "Body") -> bool:
+    def is_same(self, other: Body) -> bool:
         """Returns whether both show one person."""
         distances = np.linalg.norm(self.points[HEAD, :2] - other.points[HEAD, :2], axis=1)
         return bool(distances.mean() < SAME_HEAD * _side(self.corners))
@@ -154,7 +154,7 @@ class KeyframeInterval:
     @classmethod
     def follow(
         cls, earlier: list[BoxTrack], frames: list[Frame], boxes: Float32[np.ndarray, "n 5"], ahead: list[Frame]
-    ) -> "KeyframeInterval":
+    ) -> KeyframeInterval:
         """Follows the `earlier` tracks through the frames, and matches them with the `boxes` of the last one.
 
         `ahead` has the next frame, or is empty.

@@ -39,7 +39,7 @@ class FramePose:
     keypoints: Float32[np.ndarray, "137 3"]
     others: list[Float32[np.ndarray, "137 3"]] = field(default_factory=list)
     """The keypoints of the other people in the frame."""
-    before: "FramePose | None" = None
+    before: FramePose | None = None
 
     def hand(self, side: int) -> Hand:
         return self.keypoints[HANDS[side]]

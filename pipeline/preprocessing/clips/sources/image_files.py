@@ -85,7 +85,7 @@ def _read_source_frames(sequence: SourceSequence, root: Path, readers: Readers) 
         else:
             read.pop("instance", None)  # instances are only used with labels, which tell their classes
         # `read` has only arrays, not the fields that are dicts
-        yield SourceFrame(rgb, **read)  # type: ignore[arg-type]
+        yield SourceFrame(rgb, **read)
 
 
 def _scale_to_frame(rgb: UInt8[np.ndarray, "h w 3"], truth: np.ndarray, path: Path) -> np.ndarray:

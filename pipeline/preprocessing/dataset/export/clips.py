@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from fractions import Fraction
 from functools import cached_property
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import numpy as np
 
@@ -25,8 +25,6 @@ from pipeline.preprocessing.dataset.export import dwpose
 from pipeline.preprocessing.dataset.finished import SPLITS, FinishedDataset
 from pipeline.runtime.progress import track
 from pipeline.vision import visualize
-
-T = TypeVar("T")
 
 CRF = 10
 """The quality of the videos of frames. Their loss cannot be seen."""
@@ -182,7 +180,7 @@ class Export:
     """Its name when it is complete."""
     workers: int | None
 
-    def map_clips(self, write: Callable[[ExportClip], T]) -> list[T]:
+    def map_clips[T](self, write: Callable[[ExportClip], T]) -> list[T]:
         """Calls `write` for each clip, in several threads, and returns the results."""
         threads = ThreadPoolExecutor(self.workers or os.cpu_count())
         try:

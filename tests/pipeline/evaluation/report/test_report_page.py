@@ -30,7 +30,7 @@ def draw_number(frame: int) -> np.ndarray:
     return np.broadcast_to(np.repeat(255 * bits, WIDTH // BITS)[None, :, None], (HEIGHT, WIDTH, 3)).copy()
 
 
-def numbers_shown(page: "Page") -> list[int]:
+def numbers_shown(page: Page) -> list[int]:
     """Reads the number of each visible video from the screen, after all have stopped."""
     page.wait_for_function(STOPPED)
     page.wait_for_timeout(200)  # the last frame is painted later
@@ -53,7 +53,7 @@ def report(tmp_path_factory: pytest.TempPathFactory) -> str:
 
 
 @pytest.fixture
-def page(chromium: "Browser", report: str) -> Iterator["Page"]:
+def page(chromium: Browser, report: str) -> Iterator[Page]:
     """With reduced motion, the videos do not start by themselves."""
     context = chromium.new_context(viewport={"width": 1280, "height": 900}, reduced_motion="reduce")
     page = context.new_page()

@@ -23,8 +23,8 @@ def bar(time: float) -> np.ndarray:
 def write(path: Path, num_frames: int, *, interlaced: bool = True, pix_fmt: str = "yuv420p") -> Path:
     with av.open(str(path), "w") as container:
         stream: Any = container.add_stream("libx264", rate=25)
-        stream.width, stream.height, stream.pix_fmt = 128, 64, pix_fmt
-        stream.options = {"crf": "1", "x264-params": "bff=1" if interlaced else ""}
+        stream.codec_context.width, stream.codec_context.height, stream.codec_context.pix_fmt = 128, 64, pix_fmt
+        stream.codec_context.options = {"crf": "1", "x264-params": "bff=1" if interlaced else ""}
         for t in range(num_frames):
             lines = np.stack([bar(t + 0.5 * interlaced), bar(t)] * 32)
             frame = av.VideoFrame.from_ndarray(lines[..., None].repeat(3, -1), format="rgb24")

@@ -24,8 +24,8 @@ def footage(
     """Alpha, if there is one, rises from the left to the middle."""
     with av.open(str(path), "w") as container:
         stream = container.add_stream(codec, rate=25, options=options or {})
-        stream.height, stream.width = frames[0].shape[:2]
-        stream.pix_fmt = pixels
+        stream.codec_context.height, stream.codec_context.width = frames[0].shape[:2]
+        stream.codec_context.pix_fmt = pixels
         for name, value in tags.items():
             setattr(stream.codec_context, name, value)
         if turn:

@@ -34,10 +34,11 @@ def add_picture(container: Any) -> None:
 
 
 def add_tones(container: Any, track: Any) -> None:
-    time = np.arange(round(SECONDS * track.rate))[:, None] / track.rate
-    samples = 0.3 * np.sin(2 * np.pi * time * tones(track.channels)) * (time > ONSET)
-    frame = av.AudioFrame.from_ndarray(samples.reshape(1, -1), format="dbl", layout=track.layout)
-    frame.rate, frame.pts = track.rate, 0
+    encoder = track.codec_context
+    time = np.arange(round(SECONDS * encoder.rate))[:, None] / encoder.rate
+    samples = 0.3 * np.sin(2 * np.pi * time * tones(encoder.channels)) * (time > ONSET)
+    frame = av.AudioFrame.from_ndarray(samples.reshape(1, -1), format="dbl", layout=encoder.layout)
+    frame.rate, frame.pts = encoder.rate, 0
     container.mux([*track.encode(frame), *track.encode(None)])
 
 
@@ -54,7 +55,7 @@ def heard(path: Path) -> tuple[str, int, list[int], float]:
     tone.
     """
     with av.open(str(path)) as container:
-        codec = container.streams.audio[0].codec.canonical_name
+        codec = container.streams.audio[0].codec_context.codec.canonical_name
         interleave = av.AudioResampler("dbl")
         frames = [one for frame in container.decode(audio=0) for one in interleave.resample(frame)]
     samples = np.concatenate([frame.to_ndarray().reshape(frame.samples, -1) for frame in frames])

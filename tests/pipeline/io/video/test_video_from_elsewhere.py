@@ -48,7 +48,7 @@ def encode(
 ) -> Path:
     with av.open(str(path), "w") as container:
         stream: Any = container.add_stream(codec, rate=30)
-        stream.width, stream.height, stream.pix_fmt = 96, 64, "yuv420p"
+        stream.codec_context.width, stream.codec_context.height, stream.codec_context.pix_fmt = 96, 64, "yuv420p"
         prepare(stream)
         for n in numbers:
             container.mux(stream.encode(av.VideoFrame.from_ndarray(picture(n), format="rgb24")))
@@ -75,7 +75,11 @@ def copy(source: Path, target: Path, *, after: float = 0, only: Callable[[int], 
 def open_groups(stream: Any) -> None:
     """Frames before a keyframe refer to it and to the group of frames before."""
     stream.codec_context.gop_size = 12
-    stream.options = {"bf": "3", "b_strategy": "0", "x264-params": "open-gop=1:scenecut=0:keyint=12:min-keyint=12"}
+    stream.codec_context.options = {
+        "bf": "3",
+        "b_strategy": "0",
+        "x264-params": "open-gop=1:scenecut=0:keyint=12:min-keyint=12",
+    }
 
 
 @pytest.mark.parametrize("degrees", [0, 90, 180, 270])
@@ -112,7 +116,7 @@ def test_colours_are_right(tmp_path, height, tag, matrix, full_range):
     yuv = np.stack([planes[0] * scale[0] + offset[0], *(plane * scale[1] + offset[1] for plane in planes[1:])])
     with av.open(str(tmp_path / "a.mkv"), "w") as container:
         stream: Any = container.add_stream("ffv1", rate=30)
-        stream.width, stream.height, stream.pix_fmt = 96, height, "yuv444p"
+        stream.codec_context.width, stream.codec_context.height, stream.codec_context.pix_fmt = 96, height, "yuv444p"
         stream.codec_context.colorspace, stream.codec_context.color_range = tag, 2 if full_range else 1
         frame = av.VideoFrame.from_ndarray(yuv.round().clip(0, 255).astype(np.uint8), format="yuv444p")
         frame.colorspace, frame.color_range = tag, 2 if full_range else 1
@@ -161,7 +165,7 @@ def test_several_videos_in_a_file(tmp_path, capsys):
     with av.open(str(tmp_path / "a.mp4"), "w") as container:
         streams = [container.add_stream("libx264", rate=30) for _ in range(2)]
         for stream in streams:
-            stream.width, stream.height, stream.pix_fmt = 96, 64, "yuv420p"
+            stream.codec_context.width, stream.codec_context.height, stream.codec_context.pix_fmt = 96, 64, "yuv420p"
         for n, stream in enumerate(streams):
             for t in range(10 if n == 0 else 2):
                 container.mux(stream.encode(av.VideoFrame.from_ndarray(picture(t + 100 * n), format="rgb24")))
@@ -173,12 +177,8 @@ def test_several_videos_in_a_file(tmp_path, capsys):
 def test_a_cover_picture_is_no_video(tmp_path):
     with av.open(str(tmp_path / "a.mp4"), "w") as container:
         sound, cover = container.add_stream("aac", rate=8000), container.add_stream("mjpeg", rate=1)
-        cover.width, cover.height, cover.pix_fmt, cover.disposition = (
-            96,
-            64,
-            "yuvj420p",
-            av.stream.Disposition.attached_pic,
-        )
+        cover.codec_context.width, cover.codec_context.height, cover.codec_context.pix_fmt = 96, 64, "yuvj420p"
+        cover.disposition = av.stream.Disposition.attached_pic
         silence = av.AudioFrame.from_ndarray(np.zeros((1, 1024), np.float32), format="fltp", layout="mono")
         silence.rate = 8000
         container.mux([*sound.encode(silence), *sound.encode(None)])
@@ -206,8 +206,8 @@ def test_transparent_parts_are_black(tmp_path, name, codec, pix_fmt, opacities):
     colour = np.array([200, 60, 40])
     with av.open(str(tmp_path / name), "w") as container:
         stream: Any = container.add_stream(codec, rate=30)
-        stream.width, stream.height, stream.pix_fmt = 96, 64, pix_fmt
-        stream.options = {"auto-alt-ref": "0"} if codec == "libvpx" else {}
+        stream.codec_context.width, stream.codec_context.height, stream.codec_context.pix_fmt = 96, 64, pix_fmt
+        stream.codec_context.options = {"auto-alt-ref": "0"} if codec == "libvpx" else {}
         for opacity in np.repeat(opacities, 5):
             rgba = np.full((64, 96, 4), [*colour, opacity], np.uint8)
             container.mux(stream.encode(av.VideoFrame.from_ndarray(rgba, format="rgba").reformat(format=pix_fmt)))
@@ -240,7 +240,7 @@ def test_recordings_may_begin_and_end_within_a_frame(tmp_path, capsys, name, cod
     def prepare(stream):
         stream.codec_context.gop_size = 6
         if codec == "libx264":  # its look-ahead reads uninitialized memory, which would move the cuts
-            stream.options = {"x264-params": "mbtree=0"}
+            stream.codec_context.options = {"x264-params": "mbtree=0"}
 
     whole = encode(tmp_path / name, range(30), codec, prepare).read_bytes()
     path = tmp_path / f"part-{name}"
@@ -277,7 +277,7 @@ def test_frames_that_are_stored_as_two_fields(tmp_path):
 
 def test_each_cut_of_an_open_gop_with_a_pyramid_of_b_frames_is_read_exactly(tmp_path):
     def prepare(stream):
-        stream.options = {"bf": "3", "b_strategy": "0", "x264-params": "open-gop=1:scenecut=0:keyint=25"}
+        stream.codec_context.options = {"bf": "3", "b_strategy": "0", "x264-params": "open-gop=1:scenecut=0:keyint=25"}
 
     path = encode(tmp_path / "whole.mp4", range(150), prepare=prepare)
     whole = list(video.frames(path))
@@ -290,7 +290,7 @@ def test_each_cut_of_an_open_gop_with_a_pyramid_of_b_frames_is_read_exactly(tmp_
 @pytest.mark.parametrize(("start", "damaged", "bit"), [(0, 5, 74), (25, 41, 54)])
 def test_a_flipped_bit_is_reported_outside_the_start_of_an_open_gop(tmp_path, start, damaged, bit):
     def prepare(stream):
-        stream.options = {"bf": "3", "b_strategy": "0", "x264-params": "open-gop=1:scenecut=0:keyint=25"}
+        stream.codec_context.options = {"bf": "3", "b_strategy": "0", "x264-params": "open-gop=1:scenecut=0:keyint=25"}
 
     path = copy(encode(tmp_path / "whole.mp4", range(150), prepare=prepare), tmp_path / "a.mp4", after=(start - 1) / 30)
     data = bytearray(path.read_bytes())

@@ -18,7 +18,11 @@ def original(path: Path, seconds: list[float], sound: str | None = "aac", *, cli
     """Frame t has the brightness 8 * t. The sound lasts as long as the video, and has one click."""
     with av.open(str(path), "w") as container:
         stream = container.add_stream("libx264", rate=round(1 / np.median(np.diff(seconds))))
-        stream.width, stream.height, stream.codec_context.time_base = 32, 32, Fraction(1, 60_000)
+        stream.codec_context.width, stream.codec_context.height, stream.codec_context.time_base = (
+            32,
+            32,
+            Fraction(1, 60_000),
+        )
         track = container.add_stream(sound, rate=RATE, layout="mono") if sound else None
         for t, time in enumerate(seconds):
             frame = av.VideoFrame.from_ndarray(np.full((32, 32, 3), 8 * t, np.uint8), format="rgb24")

@@ -97,7 +97,7 @@ def prepared(street, tmp_path_factory) -> Iterator[Path]:
 class LabelCommand:
     """Runs `vid2vid label`, with its server in a thread. It keeps its port."""
 
-    def __init__(self, chromium: "Browser") -> None:
+    def __init__(self, chromium: Browser) -> None:
         self.chromium, self.port, self.errors = chromium, 0, []
 
     def serve(self, application, listener, *_) -> None:
@@ -115,7 +115,7 @@ class LabelCommand:
         self.server.should_exit = True
         self.thread.join()
 
-    def open(self, height: int = 900) -> "Page":
+    def open(self, height: int = 900) -> Page:
         page = self.chromium.new_page(viewport={"width": 1280, "height": height})
         page.on("pageerror", lambda error: self.errors.append(str(error)))
         page.goto(f"http://127.0.0.1:{self.port}")
@@ -135,12 +135,12 @@ def command(prepared, chromium, monkeypatch) -> Iterator[LabelCommand]:
     command.stop()
 
 
-def place(page: "Page", picture: int, x: float, y: float) -> tuple[float, float]:
+def place(page: Page, picture: int, x: float, y: float) -> tuple[float, float]:
     box = page.locator(".labels").nth(picture).bounding_box()
     return box["x"] + x * box["width"], box["y"] + y * box["height"]
 
 
-def name(page: "Page", x: float, y: float, text: str) -> None:
+def name(page: Page, x: float, y: float, text: str) -> None:
     """Clicks a part of the first picture, and types its name."""
     page.mouse.click(*place(page, 0, x, y))
     with page.expect_response("**/labels"):
@@ -148,7 +148,7 @@ def name(page: "Page", x: float, y: float, text: str) -> None:
         page.keyboard.press("Enter")
 
 
-def draw(page: "Page", picture: int, start: tuple[float, float], end: tuple[float, float]) -> None:
+def draw(page: Page, picture: int, start: tuple[float, float], end: tuple[float, float]) -> None:
     page.mouse.move(*place(page, picture, *start))
     page.mouse.down()
     page.mouse.move(*place(page, picture, *end), steps=5)
@@ -156,31 +156,31 @@ def draw(page: "Page", picture: int, start: tuple[float, float], end: tuple[floa
         page.mouse.up()
 
 
-def new_class(page: "Page", text: str) -> None:
+def new_class(page: Page, text: str) -> None:
     page.get_by_role("button", name="New class").click()
     with page.expect_response("**/labels"):
         page.keyboard.type(text)
         page.keyboard.press("Enter")
 
 
-def add_frame(page: "Page", number: int) -> None:
+def add_frame(page: Page, number: int) -> None:
     before = page.locator(".labels").count()
     page.get_by_role("slider", name="Frame of the footage").fill(str(number))
     page.get_by_role("button", name=f"Add frame {number}").click()
     page.locator(".labels").nth(before).wait_for()
 
 
-def save(page: "Page", message: str = "Saved in") -> None:
+def save(page: Page, message: str = "Saved in") -> None:
     page.get_by_role("button", name="Save").click()
     expect(page.get_by_role("status")).to_contain_text(message)
 
 
-def reload(page: "Page") -> None:
+def reload(page: Page) -> None:
     page.reload()
     page.locator("#app").wait_for()
 
 
-def names(page: "Page") -> set[str]:
+def names(page: Page) -> set[str]:
     return {field.input_value() for field in page.locator("#classes input:visible").all()} - {"no label"}
 
 

@@ -67,12 +67,12 @@ def street(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return exported(tmp_path_factory.mktemp("street"), {"labels"}, scales=2, people=False)
 
 
-def pause(page: "Page") -> None:
+def pause(page: Page) -> None:
     page.get_by_role("button", name="Pause").click()
     page.wait_for_timeout(500)  # the last map is shown together with its frame
 
 
-def draw(page: "Page", *places: tuple[float, float]) -> None:
+def draw(page: Page, *places: tuple[float, float]) -> None:
     """Drags the mouse over the map. Places are shares of its width and height."""
     box = page.locator("#map").bounding_box()
     for number, (x, y) in enumerate(places):
@@ -82,13 +82,13 @@ def draw(page: "Page", *places: tuple[float, float]) -> None:
     page.mouse.up()
 
 
-def saved(page: "Page", button: str) -> Path:
+def saved(page: Page, button: str) -> Path:
     with page.expect_download() as download:
         page.get_by_role("button", name=button).click()
     return Path(download.value.path())
 
 
-def labels(page: "Page") -> np.ndarray:
+def labels(page: Page) -> np.ndarray:
     """Reads the map that the page saves, as `vid2vid synthesize` would."""
     rgb = np.asarray(Image.open(saved(page, "Save the map")).convert("RGB"))
     ids = np.full(rgb.shape[:2], 255)
@@ -191,7 +191,7 @@ def test_a_car_takes_its_parts_along_although_they_have_no_instance(chromium, se
     maps = {"label": label[None], "instance": instance[None]}
     ExampleMaps(maps, objects={name: values * (label == ids["person"]) for name, values in maps.items()}).save(model)
 
-    def sent_maps(page: "Page") -> tuple[np.ndarray, np.ndarray]:
+    def sent_maps(page: Page) -> tuple[np.ndarray, np.ndarray]:
         with page.expect_request("**/frame?*") as request:
             page.get_by_role("button", name="Restart the video").click()
         body = request.value.post_data_buffer

@@ -45,8 +45,8 @@ def encode(
     base = Fraction(1, 1000) if milliseconds else Fraction(1, 30)
     with av.open(str(path), "w") as container:
         stream = container.add_stream(codec, rate=30)
-        stream.height, stream.width = pictures[0].shape[:2]
-        stream.pix_fmt, stream.time_base, stream.codec_context.time_base = pix_fmt, base, base
+        stream.codec_context.height, stream.codec_context.width = pictures[0].shape[:2]
+        stream.codec_context.pix_fmt, stream.time_base, stream.codec_context.time_base = pix_fmt, base, base
         stream.codec_context.bit_rate = 8_000_000
         for n, rgb in enumerate(pictures):
             frame = av.VideoFrame.from_ndarray(rgb, format="rgb24").reformat(format=pix_fmt)
@@ -133,7 +133,7 @@ def test_higher_frame_rate_raises(tmp_path):
 def test_changing_frame_size_raises(tmp_path):
     with av.open(str(tmp_path / "a.mkv"), "w") as container:
         stream = container.add_stream("mjpeg", rate=30)
-        stream.width, stream.height, stream.pix_fmt = 48, 32, "yuvj420p"
+        stream.codec_context.width, stream.codec_context.height, stream.codec_context.pix_fmt = 48, 32, "yuvj420p"
         for n, width in enumerate((48, 48, 64)):
             encoder = av.CodecContext.create("mjpeg", "w")
             encoder.width, encoder.height, encoder.pix_fmt, encoder.time_base = width, 32, "yuvj420p", Fraction(1, 30)
