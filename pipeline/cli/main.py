@@ -7,6 +7,7 @@ from functools import cache
 
 from pipeline.cli import compare_videos, demos, edit_videos, manage_project, run_pipeline, share_datasets, use_models
 from pipeline.errors import InputError, storage_problem
+from pipeline.runtime import stop_signals
 
 DESCRIPTION = """\
 From raw video to a trained, evaluated vid2vid model in one reproducible pipeline.
@@ -28,6 +29,7 @@ def main(arguments: list[str] | None = None) -> None:
     os.environ.setdefault("GOMP_SPINCOUNT", "20000")
     options = vars(build_parser().parse_args(arguments))
     run = options.pop("run")
+    stop_signals.wake_main_thread_on_signals()
     try:
         status = run(**options)
         sys.stdout.flush()

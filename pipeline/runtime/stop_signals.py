@@ -1,14 +1,35 @@
-"""Delays the signals that stop a training, until it has saved its state."""
+"""Makes sure that the signals which stop a run are handled, and delays them until a training has saved its state."""
 
+import os
 import signal
 import threading
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import cache
 from types import FrameType
 
 CHANGES_RESULTS = False  # see runtime/fingerprint.py
 
 SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP)
+
+
+@cache
+def wake_main_thread_on_signals() -> None:
+    """Python runs a handler only in the main thread, which may wait for a stage for hours.
+
+    The system can give a signal to any thread, and often does if two come at once. SIGURG then interrupts that wait.
+    """
+    received, writer = os.pipe()
+
+    def wake(thread: int) -> None:
+        while number := os.read(received, 1):
+            if number[0] in SIGNALS:
+                signal.pthread_kill(thread, signal.SIGURG)
+
+    os.set_blocking(writer, False)
+    signal.signal(signal.SIGURG, lambda *_: None)
+    signal.set_wakeup_fd(writer)
+    threading.Thread(target=wake, args=[threading.get_ident()], daemon=True).start()
 
 
 @contextmanager

@@ -1,6 +1,7 @@
 """Runs deployments on a real Prefect server, with real DVC."""
 
 import logging
+import os
 import re
 import shutil
 import signal
@@ -41,11 +42,17 @@ def cancel(run: Any) -> None:
         client.set_flow_run_state(run.id, Cancelling())
 
 
+def terminate_through_a_thread(run: Any) -> None:
+    """Linux prefers the thread whose id it is given. Otherwise, it may choose any."""
+    flow = run.processes()[0]
+    os.kill(flow.threads()[1].id if psutil.LINUX else flow.pid, signal.SIGTERM)
+
+
 ENDINGS = {
     "kill-flow": (lambda run: run.processes()[0].kill(), "Crashed"),
     "cancel-flow": (cancel, "Cancelled"),
     "ctrl-c": (lambda run: [*map(run.processes()[0].send_signal, (signal.SIGINT, signal.SIGTERM))], "Cancelled"),
-    "sigterm": (lambda run: run.processes()[0].terminate(), "Cancelled"),
+    "sigterm": (terminate_through_a_thread, "Cancelled"),
 }
 """How a run is ended, and the state that it and its stage then get."""
 GRAPH = {
