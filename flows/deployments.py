@@ -34,20 +34,20 @@ SIGNALS = (signal.SIGINT, signal.SIGTERM)
 """After Ctrl-C in the terminal of the server, a run gets both."""
 PARAMETERS = """
 
-    Args:
-        dataset: The name of a dataset in params.yaml.
-        path: Folder of the raw files. Needed once, to add a dataset of the catalog to params.yaml.
-        trial: Only rehearse the run on a few clips, to find faults and to estimate time, memory and disk space.
-        sync: Pull with git and DVC before the run. Commit and push its results afterwards.
-        dry: Only list the stages that would run, and why.
-        recompute: A stage to recompute, with all later ones. It changes params.yaml.
-        quick: Add an entry of the paper as a small run for a CPU. Needed once, like `path`.
+Args:
+    dataset: The name of a dataset in params.yaml.
+    path: Folder of the raw files. Needed once, to add a dataset of the catalog to params.yaml.
+    trial: Only rehearse the run on a few clips, to find faults and to estimate time, memory and disk space.
+    sync: Pull with git and DVC before the run. Commit and push its results afterwards.
+    dry: Only list the stages that would run, and why.
+    recompute: A stage to recompute, with all later ones. It changes params.yaml.
+    quick: Add an entry of the paper as a small run for a CPU. Needed once, like `path`.
 """
 
 
 def _as_flow[**P](function: Callable[P, State[Any]]) -> Flow[P, State[Any]]:
     """Makes a flow, and adds PARAMETERS to its docstring, from which Prefect's form takes their descriptions."""
-    summary, _, more_parameters = (function.__doc__ or "").partition("\n\n    Args:\n")
+    summary, _, more_parameters = (function.__doc__ or "").partition("\n\nArgs:\n")
     function.__doc__ = summary + PARAMETERS + more_parameters
     return flow(flow_run_name=f"{function.__name__} {{dataset}}")(function)
 

@@ -80,6 +80,7 @@ def _checked(function: Any, typechecker: Callable) -> Any:
         passed.setdefault(arguments, set()).add(_describe(checked))
         return checked
 
+    call.__annotations__ = hints  # `wraps` copies only lazy annotations
     return call
 
 

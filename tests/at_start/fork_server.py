@@ -17,6 +17,7 @@ import signal
 import socket
 import sys
 import threading
+import warnings
 from contextlib import suppress
 from importlib import import_module
 
@@ -84,6 +85,7 @@ def serve(listener):
     for name in PRELOADED:
         import_module(name)
     gc.freeze()
+    warnings.filterwarnings("ignore", ".* is multi-threaded")  # the allocator of Arrow has a thread, and allows forks
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # leaves no zombies
     listener.settimeout(1)
     while os.getppid() == parent:

@@ -85,7 +85,7 @@ def test_a_loss_is_tried_compared_exported_and_trained_again(capsys, monkeypatch
     Path("stored.yaml").replace(paths.PARAMS)
     change(log_every=1)
     commit = "git add .", "git -c user.name=a -c user.email=a@localhost commit -qm results"
-    main(["run", "base"])
+    main(["run", "base", "--recompute", "optical_flow"])  # the stored flow is that of another OpenCV
     sh(Path(), *commit, "git tag plain")
 
     change(losses=LOSS)

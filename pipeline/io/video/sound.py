@@ -106,7 +106,7 @@ class Sound:
             self._container.mux(encoder.flush())
 
     def _notice(self, sentence: str) -> None:
-        self.notices.append(f"{self._path}: {sentence}")
+        self.notices.append(f"{self._path}: {sentence}".encode(errors="replace").decode())  # a title may not be UTF-8
         if not self._dry_run:
             notice(self.notices[-1])
 

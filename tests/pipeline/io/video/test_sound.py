@@ -140,6 +140,16 @@ def test_tracks_keep_their_names_languages_and_default(tmp_path, capsys, suffix,
     assert ("the language of audio track 2 (Mix, fil) is left out" in said) == (suffix == ".mov")
 
 
+def test_a_title_that_is_not_utf8_is_named_as_text(tmp_path):
+    with av.open(str(source := tmp_path / "in.mkv"), "w") as container:
+        track = container.add_stream("pcm_s16le", rate=8_000, layout="mono")
+        track.metadata["title"] = b"Caf\xe9".decode(errors="surrogateescape")
+        add_picture(container)
+        add_tones(container, track)
+    assert "audio track 1 (Caf?)" in notices(source, prores=False)[0]
+    write_video(tmp_path / "out.mp4", Video(source), like=source)
+
+
 def test_subtitles_are_named(tmp_path, capsys):
     (tmp_path / "in.srt").write_text("1\n00:00:00,000 --> 00:00:00,200\nHello\n")
     with av.open(str(tmp_path / "in.srt")) as text, av.open(str(tmp_path / "in.mkv"), "w") as container:
