@@ -52,8 +52,6 @@ def _checked(function: Any, typechecker: Callable) -> Any:
         return function
     hints = _simple_hints(function)
     if hints is None:
-        if inspect.isfunction(function):  # jaxtyping would evaluate a name that is defined only later
-            function.__annotations__ = get_annotations(function, format=Format.FORWARDREF)
         return jaxtyped(function, typechecker=typechecker)
     if all(hint is object for hint in hints.values()):  # nothing to check
         return function
@@ -117,6 +115,7 @@ def _simple_hints(function: Any) -> dict[str, Any] | None:
         return None
     try:
         hints = get_type_hints(function, include_extras=True)
-    except NameError:
+    except NameError:  # it is defined only later, and jaxtyping would evaluate it now
+        function.__annotations__ = get_annotations(function, format=Format.FORWARDREF)
         return None
     return None if "{" in repr(list(hints.values())) else hints
