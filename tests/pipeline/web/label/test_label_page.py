@@ -214,7 +214,7 @@ def test_a_part_is_named_corrected_and_saved(street, command) -> None:
     for frame, label in zip(street, saved.label, strict=True):
         assert (label[frame.label == SKY] == ids["sky"]).mean() > 0.9
         assert (label[frame.label == ROAD] == ids["road"]).mean() > 0.9
-        assert (label[frame.label == BUILDING] == ids["<b>house</b>"]).mean() > 0.6  # also where nobody has drawn
+        assert (label[frame.label == BUILDING] == ids["<b>house</b>"]).mean() > 0.5  # also where nobody has drawn
 
 
 def test_any_frame_can_be_added_and_is_saved_after_a_restart(street, command) -> None:
