@@ -43,26 +43,34 @@ INSTALL_UV = if test -x .venv/uv/bin/uv; then true; \
 	elif command -v uv >/dev/null; then mkdir -p .venv/uv/bin && ln -sf "$$(command -v uv)" .venv/uv/bin/uv; \
 	else echo "error: $(PYTHON) cannot create environments: install uv, or run: sudo apt install python3-venv" >&2; exit 1; fi
 
+CREATE = .venv/uv/bin/uv venv --quiet --allow-existing --python $(PYTHON_VERSION)
+EARLIER_PYTHON := $(filter-out %/python$(PYTHON_VERSION),$(wildcard .venv/lib/python* .venv/bin/python3.*))
+ifeq ($(WANTED_TORCH),cpu)
+SYNC = .venv/uv/bin/uv pip sync .venv/requirements-cpu.txt \
+	--find-links "$(TORCH_INDEX)/torch/" --find-links "$(TORCH_INDEX)/torchvision/"
+else
+SYNC = .venv/uv/bin/uv pip sync --require-hashes requirements.txt $(REINSTALL)
+endif
+
 install: .venv/installed  ## install Python and all packages into .venv; TORCH=cpu leaves out those for GPUs, TORCH=cuda adds them again
 
 # uv downloads all packages before it changes any, and checks each hash that the list has.
 .venv/installed: requirements.txt pyproject.toml .python-version
 	@echo "installing Python $(PYTHON_VERSION) and the packages of requirements.txt into .venv (once; sizes: docs/guide/install.md)"
 	@$(INSTALL_UV)
-	@test -x .venv/bin/python$(PYTHON_VERSION) || .venv/uv/bin/uv venv --quiet --allow-existing --python $(PYTHON_VERSION) .venv
 ifeq ($(WANTED_TORCH),cpu)
 	@awk '/^[a-z]/ { skip = /^(nvidia-|cuda-|triton==)/ } \
 		/^torch(vision)?==/ { skip = 1; $$1 = $$1 "+cpu"; sub(/\\$$/, ""); print } \
-		!skip; END { print "--editable ." }' requirements.txt > .venv/requirements-cpu.txt
-	@.venv/uv/bin/uv pip sync --python .venv/bin/python .venv/requirements-cpu.txt \
-		--find-links "$(TORCH_INDEX)/torch/" --find-links "$(TORCH_INDEX)/torchvision/"
-	@rm -f $@  # if a later step fails, the next make tries again
-else
-	@.venv/uv/bin/uv pip sync --python .venv/bin/python --require-hashes requirements.txt $(REINSTALL)
-	@rm -f $@
-	@.venv/uv/bin/uv pip install --quiet --python .venv/bin/python --no-deps --editable .
+		!skip' requirements.txt > .venv/requirements-cpu.txt
 endif
-	@rm -rf $(filter-out %/python$(PYTHON_VERSION),$(wildcard .venv/lib/python* .venv/bin/python3.*))  # of an earlier Python
+ifneq ($(EARLIER_PYTHON),)  # it must keep working if a download fails
+	@$(CREATE) .venv/next && $(SYNC) --python .venv/next && rm -r .venv/next
+endif
+	@test -x .venv/bin/python$(PYTHON_VERSION) || $(CREATE) .venv
+	@$(SYNC) --python .venv
+	@rm -f $@  # if a later step fails, the next make tries again
+	@.venv/uv/bin/uv pip install --quiet --python .venv --no-deps --editable .
+	@rm -rf $(EARLIER_PYTHON)
 	@vid2vid weights fetch --for sample-street
 	@touch $@
 
@@ -159,6 +167,7 @@ test-detectron2:  ## run the tests that need detectron2: make test-detectron2 PY
 	OMP_NUM_THREADS=1 "$(PYTHON)" -m pytest -q -m detectron2
 
 check-networks: $(if $(GIVEN_PYTHON),,install)  ## test the downloaded weights of FlowNet2, Mask R-CNN and others against known answers
+	@$(or $(GIVEN_PYTHON),python) tests/missing_packages.py
 	@$(or $(GIVEN_PYTHON),python) -m benchmarks.networks $(OPTIONS)
 
 gpu-check: $(if $(GIVEN_PYTHON),,install)  ## measure speed on a GPU, then run tests and all stages on it; PYTHON=python3 uses your own Python
@@ -182,7 +191,7 @@ DOCS_VENV ?= .venv/docs
 
 $(DOCS_VENV)/installed: pyproject.toml
 	@$(INSTALL_UV)
-	@.venv/uv/bin/uv venv --quiet --allow-existing --python $(PYTHON_VERSION) $(DOCS_VENV)
+	@$(CREATE) $(DOCS_VENV)
 	@.venv/uv/bin/uv pip install --quiet --python $(DOCS_VENV)/bin/python --group docs
 	@touch $@
 

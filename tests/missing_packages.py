@@ -2,16 +2,18 @@
 
 import re
 import sys
-import tomllib
 from importlib.metadata import distributions
 from pathlib import Path
 
+REPOSITORY = Path(__file__).parents[1]
 ORCHESTRATION = {"dvc", "fastapi", "prefect"}
 """The check calls the stages directly."""
 
 
 def needed() -> set[str]:
-    project = tomllib.loads((Path(__file__).parents[1] / "pyproject.toml").read_text())["project"]
+    import tomllib  # an old Python lacks it
+
+    project = tomllib.loads((REPOSITORY / "pyproject.toml").read_text())["project"]
     return {re.split("[<>=]", line)[0] for line in [*project["dependencies"], "pytest"]} - ORCHESTRATION
 
 
@@ -21,6 +23,8 @@ def normalize(package: str) -> str:
 
 
 if __name__ == "__main__":
+    if not sys.version.startswith((version := (REPOSITORY / ".python-version").read_text().strip()) + "."):
+        sys.exit(f"error: {sys.executable} is not Python {version}: omit PYTHON, and make installs that version")
     installed = {normalize(package.name) for package in distributions()}
     if missing := sorted(name for name in needed() if normalize(name) not in installed):
         sys.exit(f"error: packages are missing: {sys.executable} -m pip install {' '.join(missing)}")

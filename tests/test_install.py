@@ -119,8 +119,11 @@ def test_an_environment_of_an_earlier_python_is_replaced_and_keeps_its_cpu_build
     python = f"python{Path('.python-version').read_text().strip()}"
     for folder in ("bin", "lib"):
         Path(".venv", folder, python).rename(f".venv/{folder}/python3.11")
-    Path(".python-version").touch()
-    make("install", UV_PYTHON_SEARCH_PATH=f"{sys.base_prefix}/bin")
+    os.utime(".venv/installed", (0, 0))
+    make = partial(make, "install", UV_PYTHON_SEARCH_PATH=f"{sys.base_prefix}/bin")
+    make("TORCH_INDEX=missing", fails=True)
+    assert not Path(".venv/bin", python).exists()
+    make()
     assert installed() == CPU and Path(".venv/lib", python).is_dir()
 
 

@@ -12,6 +12,7 @@ from pipeline.engine.cache import stage_outputs
 from pipeline.engine.declaration import Stage
 from pipeline.engine.stages import STAGES
 from pipeline.errors import format_names
+from pipeline.io import folders
 from pipeline.io.folders import is_hidden
 from pipeline.io.images.files import IMAGES
 from pipeline.preprocessing.clips import raw_files
@@ -24,7 +25,7 @@ def is_absent(dataset: str, entry: params.Entry) -> bool:
     A folder without the source's kind of media counts as absent: git may have brought captions, tables or a poster.
     """
     path = params.raw_path(entry.source)
-    if path is None or path.is_file():
+    if path is None or folders.is_file(path):
         return False
     suffixes = (*VIDEOS,) if isinstance(entry.source, params.VideoFiles) else (*IMAGES, *VIDEOS)
     if _has_media((name for _, _, names in os.walk(path) for name in names), suffixes):  # it stops at the first

@@ -4,14 +4,14 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.errors import InputError
-from pipeline.io import manifest
+from pipeline.io import folders, manifest
 from pipeline.params.file import load
 
 
 def excluded_clips(folder: Path) -> list[str]:
     """Returns the present `dataset.exclude` of data/NAME, which its stages may not have seen yet."""
     file = folder.parent.parent / paths.PARAMS
-    if folder.parent.name != paths.DATA.name or (folder / paths.ORIGIN).is_file() or not file.is_file():
+    if folder.parent.name != paths.DATA.name or folders.is_file(folder / paths.ORIGIN) or not folders.is_file(file):
         return []
     return load(file).entry(folder.name).dataset.exclude if folder.name in load(file).datasets() else []
 

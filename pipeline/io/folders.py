@@ -1,6 +1,8 @@
 """Lists the files in a folder, without hidden ones and those that systems and file managers add."""
 
+import errno
 import os
+import stat
 from pathlib import Path
 from typing import NoReturn
 
@@ -74,6 +76,30 @@ def root(path: Path) -> Path:
 
 def raise_unreadable(error: OSError) -> NoReturn:
     raise InputError(f"{error.filename}: cannot be read ({error.strerror}); remove it if it is a broken link") from None
+
+
+def exists(path: Path) -> bool:
+    """Raises OSError if the path cannot be reached. `Path.exists` returns False then, as if the file were gone."""
+    return bool(_mode(path))
+
+
+def is_file(path: Path) -> bool:
+    """Raises OSError like `exists`."""
+    return stat.S_ISREG(_mode(path))
+
+
+def is_dir(path: Path) -> bool:
+    """Raises OSError like `exists`."""
+    return stat.S_ISDIR(_mode(path))
+
+
+def _mode(path: Path) -> int:
+    try:
+        return path.stat().st_mode
+    except OSError as error:
+        if error.errno in (errno.ENOENT, errno.ENOTDIR, errno.ELOOP):
+            return 0
+        raise
 
 
 def file_version(file: Path) -> tuple[int, int]:

@@ -12,7 +12,7 @@ from typing import Any
 
 from pipeline import paths
 from pipeline.errors import InputError, as_input_error
-from pipeline.io import outputs, tables
+from pipeline.io import folders, outputs, tables
 
 INTEGER_COLUMNS = frozenset({"first_frame", "num_frames", "labelled", "height", "width"})
 """Columns with whole numbers."""
@@ -54,7 +54,7 @@ def read(folder: Path) -> list[Row]:
 
 def read_unfiltered(folder: Path) -> list[Row]:
     """Returns the rows of `read`, and those of the clips that `clips.filters` drops. Their files are there, too."""
-    return read_table(paths.all_clips(folder)) if paths.all_clips(folder).is_file() else read(folder)
+    return read_table(paths.all_clips(folder)) if folders.is_file(paths.all_clips(folder)) else read(folder)
 
 
 def read_table(path: Path) -> list[Row]:
@@ -77,7 +77,7 @@ def read_left_out(clips_folder: Path) -> list[Row]:
     The columns are item_key (the key of the sequence), clip, split, num_frames and reason.
     """
     path = paths.left_out(clips_folder)
-    return read_table(path) if path.is_file() else []
+    return read_table(path) if folders.is_file(path) else []
 
 
 def keys(folder: Path) -> dict[str, str]:

@@ -11,6 +11,7 @@ from safetensors.torch import load_file
 
 from models.video_generator import State
 from pipeline import paths
+from pipeline.io import folders
 from pipeline.io.outputs import link_or_copy
 from pipeline.io.torch_files import read_state, save_state
 from pipeline.runtime.progress import slow_work
@@ -66,7 +67,7 @@ class TrainingState:
         The file is memory-mapped, so the processes of a machine share its pages. All that is kept must be a copy,
         because the next save replaces the file.
         """
-        if paths.training_state(self.work).is_file():
+        if folders.is_file(paths.training_state(self.work)):
             saved = read_training_state(paths.training_state(self.work), lazily=True)
             for name in ("step", "recent", "losses", "validation"):
                 setattr(self, name, saved[name])

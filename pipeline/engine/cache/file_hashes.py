@@ -18,7 +18,7 @@ from pipeline.engine.needed_weights import weight_settings
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import input_folders
 from pipeline.engine.unused_stages import is_unused
-from pipeline.io import outputs
+from pipeline.io import folders, outputs
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.preprocessing.backends import raised_versions
@@ -42,7 +42,7 @@ def write(dataset: str, entry: params.Entry) -> None:
 
     A file that is missing here keeps its hash, because its results may have been pulled.
     """
-    known = yaml_file.read(table) or {} if (table := paths.file_hashes(dataset)).is_file() else {}
+    known = yaml_file.read(table) or {} if folders.is_file(table := paths.file_hashes(dataset)) else {}
     all_params = load(paths.PARAMS).with_entry(dataset, entry)
     hashes = {name: _section(stage, entry, known.get(name) or {}) for name, stage in STAGES.items()}
     for name, stage in STAGES.items():
@@ -61,7 +61,7 @@ def write(dataset: str, entry: params.Entry) -> None:
 
 def _section(stage: Stage, entry: params.Entry, known: dict[str, Any]) -> dict[str, Any]:
     files = {name: file for section in stage.section_names() for name, file in named_files(entry, section)}
-    current = {name: _sha256(file) if file.exists() else known.get(name) for name, file in files.items()}
+    current = {name: _sha256(file) if folders.exists(file) else known.get(name) for name, file in files.items()}
     # those with a name in weights.csv are checked against it
     section = {name: sha256 for name, sha256 in current.items() if sha256 and name not in weights.table()}
     if entry.recompute.get(stage.name):

@@ -11,6 +11,7 @@ from pipeline.engine.cache.stage_outputs import keys_in
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError, with_unit
+from pipeline.io import folders
 from pipeline.io.store import ALL_RESULTS, Store
 from pipeline.params.file import load
 from pipeline.training import phase_cache
@@ -37,15 +38,18 @@ def prune(unfinished: bool = False) -> None:
     try:
         with store.locked(ALL_RESULTS, wait_seconds=0.0):
             claimed = store.claimed()
-            interrupted = {key for key in claimed if store.work_path(key).is_dir()}
+            interrupted = {key for key in claimed if folders.is_dir(store.work_path(key))}
             if unfinished:
                 shutil.rmtree(store.project / "planned", ignore_errors=True)
             used = _keys_in_use(store) | (set() if unfinished else interrupted)
             for key in claimed - used:
                 (store.project / "claims" / key).unlink()
-            still_claimed = {claim.name for claim in store.root.glob("projects/*/claims/*")}
+            claims = _entries(*(project / "claims" for project in _entries(store.root / "projects")))
+            still_claimed = {claim.name for claim in claims}
             num_removed = _remove(store, claimed - still_claimed)
-            num_phases = phase_cache.prune(store.phases, lambda key: key in still_claimed or store.path(key).is_dir())
+            num_phases = phase_cache.prune(
+                store.phases, lambda key: key in still_claimed or folders.is_dir(store.path(key))
+            )
     except TimeoutError as error:
         raise InputError(f"{error}: nothing was removed; wait for it to end") from None
     kept = set(store.keys())
@@ -70,8 +74,14 @@ def prune(unfinished: bool = False) -> None:
 
 
 def _keys_in_use(store: Store) -> set[str]:
-    folders = [*paths.DATA.glob("*/*"), *paths.REPORTS.glob("*"), *store.project.glob("planned/*")]
-    return {key for folder in folders if paths.manifest(folder).is_file() for key in keys_in(folder)}
+    outputs = _entries(*_entries(paths.DATA), paths.REPORTS, store.project / "planned")
+    return {key for folder in outputs if folders.is_file(paths.manifest(folder)) for key in keys_in(folder)}
+
+
+def _entries(*parents: Path) -> list[Path]:
+    """Raises OSError for a folder that cannot be read. `glob` would skip it, and its results would seem unused."""
+    entries = (entry for parent in parents if folders.is_dir(parent) for entry in parent.iterdir())
+    return [entry for entry in entries if not folders.is_hidden(entry.name)]
 
 
 def _remove(store: Store, keys: set[str]) -> int:
@@ -93,7 +103,7 @@ def _folders_of_removed_datasets() -> list[Path]:
     except InputError:
         return []
     names = {folder.name.partition(".")[0] for folder in (*paths.DATA.glob("*/"), *paths.REPORTS.glob("*/"))}
-    removed = [name for name in names.difference(datasets) if not (paths.DATA / name / paths.ORIGIN).exists()]
+    removed = [name for name in names.difference(datasets) if not folders.exists(paths.DATA / name / paths.ORIGIN)]
     abandoned = list[Path]()
     for target in (Target(stage, name) for name in removed for stage in STAGES):
         with suppress(InputError):

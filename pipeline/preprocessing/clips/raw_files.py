@@ -49,7 +49,7 @@ def run(
     `others`: further files or folders by the name of their setting. The table lists them as /SETTING/FILE.
     `unused` takes the names of all files, and returns those that need no hash.
     """
-    if path == Path() or (path and not path.exists()):
+    if path == Path() or (path and not folders.exists(path)):
         raise _missing_footage_error(dataset, path)
     cache_file = paths.store() / "scans" / f"{dataset}.json"
     known: dict[str, list[Any]] = {}
@@ -63,7 +63,7 @@ def run(
     if path and path.is_dir():
         _require_no_emptied_folder(dataset, path, path_of, last_rows)
     for setting, other in (others or {}).items():
-        if not other.exists():
+        if not folders.exists(other):
             raise InputError(f"datasets.{dataset}.source.{setting}: there is no folder or file {other}")
         path_of |= {f"/{setting}/{name}": file for name, file in _paths_by_name(other).items()}
     skipped = unused([*path_of]) if unused else set()
@@ -202,8 +202,8 @@ def names(path: Path) -> list[str]:
 
     Its path may be missing.
     """
-    if not path.is_dir():
-        return [path.name] if path.exists() else []
+    if not folders.is_dir(path):
+        return [path.name] if folders.exists(path) else []
     manifests = (*paths.DATA.glob("*/*/manifest.csv"), *paths.REPORTS.glob("*/manifest.csv"))
     results = [file.parent.resolve() for file in manifests]
     top = path.resolve()
@@ -214,7 +214,7 @@ def names(path: Path) -> list[str]:
 def _own_label_rows(dataset: str) -> list[dict[str, Any]]:
     """Returns rows for the files in data/NAME.labels. Their paths begin with OWN_LABELS, unlike those of raw files."""
     folder = paths.own_labels(dataset)
-    files = [(name, folder / name) for name in folders.list_files(folder)] if folder.is_dir() else []
+    files = [(name, folder / name) for name in folders.list_files(folder)] if folders.is_dir(folder) else []
     return [
         {"path": OWN_LABELS + name, "bytes": file.stat().st_size, "sha256": file_sha256(file)} for name, file in files
     ]
@@ -233,7 +233,7 @@ def read_own_labels(dataset: str) -> dict[str, str]:
 def last_scan(dataset: str) -> list[dict[str, Any]]:
     """Returns the rows of the table, or none if it is missing."""
     table = paths.files_table(dataset)
-    return _read(table) if table.is_file() else []
+    return _read(table) if folders.is_file(table) else []
 
 
 def raw_and_label_hashes(rows: list[dict[str, Any]]) -> tuple[dict[str, str], dict[str, str]]:

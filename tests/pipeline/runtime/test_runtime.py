@@ -7,6 +7,7 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.errors import InputError
 from pipeline.params.file import load
+from pipeline.runtime import user_code
 from pipeline.runtime.gpu_checks import require_gpus
 from pipeline.runtime.torchrun import ProcessRank, this_process
 from tests.conftest import PARAMS_TEXT
@@ -74,3 +75,8 @@ with determinism.reproducible_torch("cpu", threads=1):
 @pytest.mark.slow
 def test_torch_is_set_up_when_it_is_imported():
     subprocess.run([sys.executable, "-c", IMPORTS_TORCH_LATE], check=True)
+
+
+def test_own_code_may_have_annotations_that_only_a_type_checker_knows(project):
+    (file := project / "loss.py").write_text("def build(power: NotImported = 1):\n    return power\n")
+    assert user_code.bind_build(file, options={"power": 2}, where="train.losses")() == 2

@@ -133,6 +133,16 @@ def test_prune(project, capsys):
     assert not unfinished.exists()
 
 
+@pytest.mark.parametrize("folder", ["data/mine", "data/mine/train"])
+def test_prune_removes_nothing_if_an_output_cannot_be_reached(project, folder):
+    write(store := Store(paths.store()), "aa01")
+    (link := project / folder).parent.mkdir(parents=True, exist_ok=True)
+    link.symlink_to("x" * 300)  # unlike permissions, this also stops root
+    with pytest.raises(OSError, match="too long"):
+        store_admin.prune()
+    assert list(store.keys()) == ["aa01"]
+
+
 @pytest.mark.slow
 def test_prune_keeps_what_a_failed_stage_has_finished(footage):  # noqa: F811
     (footage / "frames/seq03/5.png").write_text("damaged")

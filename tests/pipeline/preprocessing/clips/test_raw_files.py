@@ -39,6 +39,14 @@ def test_scan_hashes_only_changed_files(project, monkeypatch):
     assert hashed == ["b.png"]
 
 
+def test_labels_that_cannot_be_reached_are_not_taken_for_deleted(project):
+    (project / "a.mp4").write_bytes(b"1")
+    paths.DATA.mkdir(exist_ok=True)
+    paths.own_labels("mine").symlink_to("x" * 300)  # unlike permissions, this also stops root
+    with pytest.raises(OSError, match="too long"):
+        raw_files.run("mine", project / "a.mp4")
+
+
 def test_an_edit_that_keeps_size_and_time_is_noticed(project):
     """As `exiftool -P` does."""
     (project / "raw").mkdir()
