@@ -43,9 +43,9 @@ def cancel(run: Any) -> None:
 
 
 def terminate_through_a_thread(run: Any) -> None:
-    """Linux prefers the thread whose id it is given. Otherwise, it may choose any."""
+    """Linux prefers the thread whose id it is given, unless that blocks signals, as the oldest ones do."""
     flow = run.processes()[0]
-    os.kill(flow.threads()[1].id if psutil.LINUX else flow.pid, signal.SIGTERM)
+    os.kill(flow.threads()[-1].id if psutil.LINUX else flow.pid, signal.SIGTERM)
 
 
 ENDINGS = {
