@@ -63,7 +63,7 @@ ifeq ($(WANTED_TORCH),cpu)
 		/^torch(vision)?==/ { skip = 1; $$1 = $$1 "+cpu"; sub(/\\$$/, ""); print } \
 		!skip' requirements.txt > .venv/requirements-cpu.txt
 endif
-ifneq ($(EARLIER_PYTHON),)  # it must keep working if a download fails
+ifneq ($(EARLIER_PYTHON),)  # download into a scratch environment first, so that a failure leaves the old one working
 	@$(CREATE) .venv/next && $(SYNC) --python .venv/next && rm -r .venv/next
 endif
 	@test -x .venv/bin/python$(PYTHON_VERSION) || $(CREATE) .venv
@@ -170,7 +170,7 @@ check-networks: $(if $(GIVEN_PYTHON),,install)  ## test the downloaded weights o
 	@$(or $(GIVEN_PYTHON),python) tests/missing_packages.py
 	@$(or $(GIVEN_PYTHON),python) -m benchmarks.networks $(OPTIONS)
 
-gpu-check: $(if $(GIVEN_PYTHON),,install)  ## measure speed on a GPU, then run tests and all stages on it; PYTHON=python3 uses your own Python
+gpu-check: $(if $(GIVEN_PYTHON),,install)  ## measure speed on a GPU, then run tests and all stages on it; PYTHON=python3 uses your own Python 3.14
 	@$(or $(GIVEN_PYTHON),python) tests/missing_packages.py
 	@$(or $(GIVEN_PYTHON),python) -m benchmarks.gpu_check
 	@$(or $(GIVEN_PYTHON),python) -m pytest -q --noconftest tests/test_gpu.py

@@ -24,7 +24,7 @@ def normalize(package: str) -> str:
 
 if __name__ == "__main__":
     if not sys.version.startswith((version := (REPOSITORY / ".python-version").read_text().strip()) + "."):
-        sys.exit(f"error: {sys.executable} is not Python {version}: omit PYTHON, and make installs that version")
+        sys.exit(f"error: {sys.executable} is not Python {version}: run make without PYTHON=")
     installed = {normalize(package.name) for package in distributions()}
     if missing := sorted(name for name in needed() if normalize(name) not in installed):
         sys.exit(f"error: packages are missing: {sys.executable} -m pip install {' '.join(missing)}")

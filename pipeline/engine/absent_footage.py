@@ -13,7 +13,6 @@ from pipeline.engine.declaration import Stage
 from pipeline.engine.stages import STAGES
 from pipeline.errors import format_names
 from pipeline.io import folders
-from pipeline.io.folders import is_hidden
 from pipeline.io.images.files import IMAGES
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import VIDEOS
@@ -38,7 +37,7 @@ def is_absent(dataset: str, entry: params.Entry) -> bool:
 
 
 def _has_media(names: Iterable[str], suffixes: tuple[str, ...]) -> bool:
-    return any(name.lower().endswith(suffixes) and not is_hidden(name) for name in names)
+    return any(name.lower().endswith(suffixes) and not folders.is_hidden(name) for name in names)
 
 
 def is_read_by(stage: Stage, entry: params.Entry) -> bool:

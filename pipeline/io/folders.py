@@ -1,4 +1,4 @@
-"""Lists the files in a folder, without hidden ones and those that systems and file managers add."""
+"""Finds out which files exist. Listings leave out hidden files, and those that systems and file managers add."""
 
 import errno
 import os

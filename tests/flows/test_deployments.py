@@ -43,7 +43,7 @@ def cancel(run: Any) -> None:
 
 
 def terminate_through_a_thread(run: Any) -> None:
-    """Linux prefers the thread whose id it is given, unless that blocks signals, as the oldest ones do."""
+    """Linux delivers a signal to the thread with the given id. The newest thread does not block signals."""
     flow = run.processes()[0]
     os.kill(flow.threads()[-1].id if psutil.LINUX else flow.pid, signal.SIGTERM)
 

@@ -34,6 +34,7 @@ def prune(unfinished: bool = False) -> None:
 
     The work of interrupted stages and trainings is kept, unless `unfinished` is set.
     """
+    _refuse_broken_links()
     store = Store(paths.store())
     try:
         with store.locked(ALL_RESULTS, wait_seconds=0.0):
@@ -42,10 +43,11 @@ def prune(unfinished: bool = False) -> None:
             if unfinished:
                 shutil.rmtree(store.project / "planned", ignore_errors=True)
             used = _keys_in_use(store) | (set() if unfinished else interrupted)
+            other_projects = set(_entries(store.root / "projects")) - {store.project}
+            other_claims = _entries(*(project / "claims" for project in other_projects))
+            still_claimed = (claimed & used) | {claim.name for claim in other_claims}
             for key in claimed - used:
                 (store.project / "claims" / key).unlink()
-            claims = _entries(*(project / "claims" for project in _entries(store.root / "projects")))
-            still_claimed = {claim.name for claim in claims}
             num_removed = _remove(store, claimed - still_claimed)
             num_phases = phase_cache.prune(
                 store.phases, lambda key: key in still_claimed or folders.is_dir(store.path(key))
@@ -71,6 +73,15 @@ def prune(unfinished: bool = False) -> None:
             f"{paths.PARAMS} no longer has the datasets of these folders, whose results are kept. To free them:\n"
             f"  rm -r {shlex.join(map(str, abandoned))} && vid2vid store prune"
         )
+
+
+def _refuse_broken_links() -> None:
+    """Outputs may be on a drive that is not mounted."""
+    datasets = [table.name.partition(".")[0] for table in Path().glob(str(paths.files_table("*")))]
+    outputs = (Target(stage, name).folder for name in datasets for stage in STAGES)
+    for link in (paths.DATA, paths.REPORTS, *(paths.DATA / name for name in datasets), *outputs):
+        if link.is_symlink() and not folders.exists(link):
+            raise InputError(f"{link} is a broken link, so nothing was removed: mount its drive, or delete the link")
 
 
 def _keys_in_use(store: Store) -> set[str]:
@@ -103,7 +114,7 @@ def _folders_of_removed_datasets() -> list[Path]:
     except InputError:
         return []
     names = {folder.name.partition(".")[0] for folder in (*paths.DATA.glob("*/"), *paths.REPORTS.glob("*/"))}
-    removed = [name for name in names.difference(datasets) if not folders.exists(paths.DATA / name / paths.ORIGIN)]
+    removed = [name for name in names.difference(datasets) if not (paths.DATA / name / paths.ORIGIN).exists()]
     abandoned = list[Path]()
     for target in (Target(stage, name) for name in removed for stage in STAGES):
         with suppress(InputError):

@@ -143,6 +143,28 @@ def test_prune_removes_nothing_if_an_output_cannot_be_reached(project, folder):
     assert list(store.keys()) == ["aa01"]
 
 
+@pytest.mark.parametrize("folder", ["data", "reports", "data/mine", "data/mine/train"])
+def test_prune_removes_nothing_if_the_drive_of_an_output_is_not_mounted(project, folder):
+    write(store := Store(paths.store()), "aa01")
+    (link := project / folder).parent.mkdir(parents=True, exist_ok=True)
+    link.symlink_to(project / "unmounted")
+    if paths.DATA.is_dir():
+        paths.files_table("mine").touch()
+    with pytest.raises(InputError, match=f"^{folder} is a broken link"):
+        store_admin.prune()
+    assert list(store.keys()) == ["aa01"]
+
+
+def test_a_prune_that_cannot_read_another_project_can_be_repeated(project):
+    write(store := Store(paths.store()), "aa01")
+    (other := store.root / "projects/other").symlink_to("x" * 300)
+    with pytest.raises(OSError, match="too long"):
+        store_admin.prune()
+    other.unlink()
+    store_admin.prune()
+    assert not list(store.keys())
+
+
 @pytest.mark.slow
 def test_prune_keeps_what_a_failed_stage_has_finished(footage):  # noqa: F811
     (footage / "frames/seq03/5.png").write_text("damaged")
