@@ -80,10 +80,12 @@ def start(flow: str = "preprocess", **parameters: object) -> Run:
 
 
 def newest(number: int = 1) -> list[FlowRun]:
-    """Returns the last flow runs that have started, the newest first."""
-    started = FlowRunFilter(start_time={"is_null_": False})
+    """Returns the last flow runs that have run, the newest first.
+
+    A start time does not show that: a run that crashes before it starts gets one, whenever the server notices.
+    """
     with get_client(sync_client=True) as client:
-        return client.read_flow_runs(flow_run_filter=started, sort=FlowRunSort.START_TIME_DESC, limit=number)
+        return [run for run in client.read_flow_runs(sort=FlowRunSort.START_TIME_DESC) if run.run_count][:number]
 
 
 def write_slow_clip(project: Project) -> None:

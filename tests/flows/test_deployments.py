@@ -179,6 +179,7 @@ def test_runs_wait_for_all_others_of_their_dataset_and_can_be_cancelled(served: 
 @pytest.mark.server
 def test_a_run_that_is_killed_before_its_first_heartbeat_is_shown_as_crashed(ended: dict[str, Run]) -> None:
     wait_for(lambda: state_of(ended["submitting"]) == "CRASHED")
+    assert ended["submitting"].id not in [run.id for run in newest(100)], "other tests would take it for their run"
 
 
 @pytest.mark.server
