@@ -161,8 +161,10 @@ def test_pose(backend, clip, weights, monkeypatch):
         }
         options["densepose_and_openpose"] = options["densepose"] | options["openpose"]
     p = params.Pose(backend=backend, options=options.get(backend, {}), people=2, batch_size=2, carry=0, missing="cut")
+    # The skeleton spans the frame, so it is the main person, wherever the untrained DensePose finds surfaces.
+    skeleton = [(x, y, 0.5) for x in np.linspace(0, SIZE[1] - 1, 5) for y in np.linspace(0, SIZE[0] - 1, 5)]
     with stand_ins.pyopenpose(clip.parent, monkeypatch) as openpose:
-        openpose.PEOPLE = [{"pose_keypoints_2d": [20.0, 20.0, 0.5] * 25}]
+        openpose.PEOPLE = [{"pose_keypoints_2d": np.ravel(skeleton).tolist()}]
         result = made_twice(clip, "pose", lambda out: pose.run_clip(clip, p, StageContext(out)))
     assert set(result.names()) in ({"keypoints"}, {"iuv", "person"}, {"keypoints", "iuv", "person"})
     if "keypoints" in result:
