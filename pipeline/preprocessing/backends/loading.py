@@ -27,8 +27,8 @@ PASSED_BY_STAGE = {
 }
 """Besides `clips` and `device`."""
 
-BUILT_FROM_SOURCE = ("detectron2", "detectron2-densepose", "pyopenpose")
-"""Libraries that have no packages."""
+NEEDS_MORE_THAN_PIP = ("detectron2", "detectron2-densepose", "ptlflow", "pyopenpose")
+"""ptlflow declares an older Python, and the others have no packages."""
 
 
 def load(section: params.Backend, **passed: Any) -> Any:
@@ -115,7 +115,7 @@ def missing_libraries(section: params.Backend) -> list[str]:
     versions = fingerprint.library_versions(fingerprint.reached_modules(backend_module(section)))
     missing = [name for name, version in versions.items() if version == fingerprint.NOT_INSTALLED]
     return [
-        f"{name}: {'see docs/reference/backends.md' if name in BUILT_FROM_SOURCE else f'pip install {name}'}"
+        f"{name}: {'see docs/reference/backends.md' if name in NEEDS_MORE_THAN_PIP else f'pip install {name}'}"
         for name in missing
     ]
 

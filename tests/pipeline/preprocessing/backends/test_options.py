@@ -42,8 +42,11 @@ def test_wrong_options_are_refused(backend, options, sentence):
 
 
 def test_missing_libraries_are_listed_with_installation_instructions(monkeypatch):
+    missing = ("pyopenpose", "ptlflow")
     monkeypatch.setattr(
-        "pipeline.runtime.fingerprint._version", lambda name: "not installed" if name == "pyopenpose" else "1"
+        "pipeline.runtime.fingerprint._version", lambda name: "not installed" if name in missing else "1"
     )
     p = params.Pose(backend="openpose", options={}, people=1, batch_size=1, carry=0, missing="cut")
     assert backends.missing_libraries(p) == ["pyopenpose: see docs/reference/backends.md"]
+    flow = params.OpticalFlow.model_construct(backend="ptlflow")
+    assert backends.missing_libraries(flow) == ["ptlflow: see docs/reference/backends.md"]
