@@ -178,7 +178,7 @@ class Pose(Gaps):
     """For both MediaPipe backends: search for a lost hand where it was in the neighbouring frames, and bridge
     remaining gaps of up to 0.2 s, with the score 0.4."""
     skip_confirmed: bool = False
-    """For `detr_mediapipe`: run DETR only every 0.8 s while it only confirms the tracked people."""
+    """For `detr_mediapipe`: while DETR only confirms the tracked people, run it every 0.8 s (8 to 32 frames)."""
     batch_size: Count
     """Frames per batch."""
 
