@@ -81,10 +81,10 @@ class RunLog(logging.Handler):
         if len(listed) > LISTED_WARNINGS:
             listed[LISTED_WARNINGS:] = [f"  and {len(listed) - LISTED_WARNINGS} more"]
         heading = ["Warnings:"] if listed else []
-        count = with_unit(len(self._warnings), "warning") if self._warnings else "No warnings"
+        count = f"{with_unit(len(self._warnings), 'warning')}. " if self._warnings else ""
         shown = self.path.relative_to(Path.cwd()) if self.path.is_relative_to(Path.cwd()) else self.path
         problem = f", but it could not be written: {self._write_error}" if self._write_error else ""
-        return "\n".join([*heading, *listed, f"{count}. The log is {shown}{problem}"])
+        return "\n".join([*heading, *listed, f"{count}The log is {shown}{problem}"])
 
     def collect(self) -> None:
         """Logs the records that workers have written since the last call."""

@@ -70,7 +70,7 @@ def test_ctrl_c_ends_a_recomputation_beside_a_gpu_and_a_plain_run_resumes_it(pro
     said = process.communicate()[1]
     assert_ended(running)
     assert process.returncode == 130 and "Traceback" not in said
-    assert f"run `vid2vid run {DATASET} {options}`, without --recompute.\nNo warnings." in said
+    assert f"run `vid2vid run {DATASET} {options}`, without --recompute.\nThe log is runs/" in said
     assert re.search(r"INFO +Interrupted by Ctrl-C after [\d:]+\.\n$", project.logs()[-1])
     (project.root / "go").touch()
     assert project.run_up_to("segmentation").stdout.count(": 1 computed") == 2

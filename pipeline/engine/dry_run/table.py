@@ -30,7 +30,7 @@ def show(steps: list[StageForecast], target: Target, all_params: Params) -> None
     listed = {step.target.stage for step in steps}
     others = [name for name, stage in STAGES.items() if name not in listed and stage.dvc_file == paths.DVC_YAML]
     if used := [name for name in others if not is_unused(name, target.dataset, all_params)]:
-        log.say(f"Not part of this run: {', '.join(used)}; see --stage")
+        log.say(f"Not part of this run: {', '.join(used)}; see `vid2vid run --stage`")
 
 
 def lost_steps(steps: list[StageForecast]) -> list[str]:
