@@ -37,7 +37,7 @@ def delayed_signals() -> Iterator[list[int]]:
     """Lets the training finish its step and save before SIGTERM, Ctrl-C or a closed terminal ends it.
 
     Within the `with` block, a signal is only added to the list.
-    At the end of the block, the last one has its usual effect: a worker survives Ctrl-C, but not the SIGTERM after it.
+    At the end of the block, the first one has its usual effect.
     """
     received: list[int] = []
 
@@ -57,5 +57,5 @@ def delayed_signals() -> Iterator[list[int]]:
         for number, handler in handlers.items():
             signal.signal(number, handler)
         if received:
-            signal.raise_signal(received[-1])
-            raise SystemExit(128 + received[-1])  # in case the handler returned
+            signal.raise_signal(received[0])
+            raise SystemExit(128 + received[0])  # in case the handler returned

@@ -101,8 +101,7 @@ def _stop_together(state: TrainingState, monitor: Monitor | None, signals: list[
     if monitor:
         monitor.status.write(state.loss_table, at_once=True)
         monitor.stopped(state.step)
-    if not signals:  # only another process has received one
-        signals.append(signal.SIGTERM)
+    signals.append(signal.SIGTERM)  # for the processes that have not received the signal
 
 
 def _test_terms(part: Part, batch: Batch, p: params.Train, monitor: Monitor) -> dict[str, float]:

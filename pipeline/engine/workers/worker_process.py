@@ -13,6 +13,7 @@ from concurrent.futures import Future, ProcessPoolExecutor, wait
 from concurrent.futures.process import BrokenProcessPool
 from ctypes import c_uint64
 from multiprocessing import get_context
+from multiprocessing.process import BaseProcess
 from pathlib import Path
 from typing import Any
 
@@ -101,7 +102,11 @@ class Worker:
         idle_seconds = 0
         while not wait([future], timeout=1).done:
             if is_stopped():
-                self.close(EXIT_SECONDS + (torchrun.SAVE_SECONDS if job.stage.has_checkpoints else 0))
+                if job.stage.has_checkpoints:
+                    for process in self._processes():
+                        process.terminate()
+                    wait([future], torchrun.SAVE_SECONDS)  # not for the process, which outlives a job that Ctrl-C ends
+                self.close()
                 return Outcome(job.name, "failed", "interrupted")
             count = self._heartbeats.value
             idle_seconds = idle_seconds + 1 if count == last_count else 0
@@ -116,19 +121,22 @@ class Worker:
         if self.is_running:
             self.submit(_drop_networks)
 
-    def close(self, seconds: float = EXIT_SECONDS) -> None:
+    def close(self) -> None:
         """Ends the process. Another call would start a new one."""
         if self._executor is None:
             return
-        for process in list(self._executor._processes.values()):  # `terminate_workers` would not wait
+        for process in self._processes():  # `terminate_workers` would not wait
             process.terminate()
-            process.join(seconds)
+            process.join(EXIT_SECONDS)
             process.kill()
         manager: Any = self._executor._executor_manager_thread
         self._executor.shutdown(wait=False)
         if manager:  # if it closes its pipe while Python exits, that prints a traceback
             manager.join(timeout=1)
         self._executor, self.libraries = None, set()
+
+    def _processes(self) -> list[BaseProcess]:
+        return [*self._executor._processes.values()] if self._executor else []
 
 
 def _set_up(parent: int, project: Path, variables: dict[str, str], heartbeats: c_uint64) -> None:

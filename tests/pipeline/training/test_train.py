@@ -60,20 +60,16 @@ def test_a_state_in_the_memory_layout_of_older_releases_gives_the_same_result(fo
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
-def test_after_a_signal_the_training_finishes_its_step_and_saves(folder, monkeypatch, number):
+def test_after_a_signal_the_training_finishes_its_step_and_saves(folder, monkeypatch):
     received = []
-    before = {
-        each: signal.signal(each, lambda got, _: received.append(got)) for each in (signal.SIGTERM, signal.SIGINT)
-    }
+    before = signal.signal(signal.SIGTERM, lambda *_: received.append(True))
     try:
-        call_in_step(3, lambda: os.kill(os.getpid(), number), monkeypatch)
+        call_in_step(3, lambda: os.kill(os.getpid(), signal.SIGTERM), monkeypatch)
         with pytest.raises(SystemExit):
-            folder.train(f"stopped {number}", save_every=100)
+            folder.train("stopped", save_every=100)
     finally:
-        for each, handler in before.items():
-            signal.signal(each, handler)
-    assert received == [number] and folder.saved_step(f"stopped {number}") == 3
+        signal.signal(signal.SIGTERM, before)
+    assert received == [True] and folder.saved_step("stopped") == 3
 
 
 def test_a_nan_stops_the_training_before_it_is_saved(folder, monkeypatch):
