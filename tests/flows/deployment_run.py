@@ -7,7 +7,7 @@ from uuid import UUID
 
 import psutil
 from prefect.client.orchestration import get_client
-from prefect.client.schemas.filters import ArtifactFilter, FlowRunFilter, LogFilter, TaskRunFilter
+from prefect.client.schemas.filters import ArtifactFilter, LogFilter, TaskRunFilter
 from prefect.client.schemas.objects import Artifact, FlowRun, State, TaskRun
 from prefect.client.schemas.sorting import FlowRunSort
 from prefect.deployments import run_deployment

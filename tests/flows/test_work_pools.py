@@ -86,6 +86,7 @@ def test_deployments_trigger_each_other_and_a_failure_notifies_once(server, proj
     )
     assert preprocess.parameters == {"dataset": "mine", "sync": True}
     assert preprocess.schedules[0].schedule.cron == "0 2 * * *"
+    client.delete_deployment_schedule(preprocess.id, preprocess.schedules[0].id)  # at 02:00, the worker would run it
 
     def runs(deployment) -> list:
         return client.read_flow_runs(deployment_filter=DeploymentFilter(id={"any_": [deployment.id]}))
