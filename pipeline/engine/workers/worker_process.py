@@ -105,7 +105,8 @@ class Worker:
                 if job.stage.has_checkpoints:
                     for process in self._processes():
                         process.terminate()
-                    wait([future], torchrun.SAVE_SECONDS)  # not for the process, which outlives a job that Ctrl-C ends
+                    # Wait for the job: after Ctrl-C, the training saves and ends, but its process keeps running.
+                    wait([future], torchrun.SAVE_SECONDS)
                 self.close()
                 return Outcome(job.name, "failed", "interrupted")
             count = self._heartbeats.value
