@@ -1,7 +1,4 @@
-"""The types and meanings of all settings in params.yaml, whose sections entry_fields.py lists.
-
-Outside of `source`, only settings that are newer than the first release have a default here: see `Section.key_fields`.
-"""
+"""The types, meanings and defaults of all settings in params.yaml, whose sections entry_fields.py lists."""
 
 # Import each name from the file that defines it, without an alias: runtime/source_code.py finds that file by the name.
 from pipeline.params.captions import Captions

@@ -85,17 +85,17 @@ STATISTICS = tuple(Filters.model_fields)
 
 
 class Clips(Section):
-    width: Pixels
-    height: Pixels
+    width: Pixels = 256
+    height: Pixels = 128
     """Size of the clips in pixels.
     Source frames are downscaled or upscaled until they cover this size, and the rest is cropped evenly."""
-    crop: Annotated[list[CountOrZero], AfterValidator(_checked_crop)] | None
+    crop: Annotated[list[CountOrZero], AfterValidator(_checked_crop)] | None = None
     """Crop source frames before they are scaled, and after black bars are cut off: to `[width, height]` around their
     centre, or to the box `[left, top, width, height]`. null = no crop."""
-    frames: Annotated[int, Field(ge=2, le=1_000_000_000)]
+    frames: Annotated[int, Field(ge=2, le=1_000_000_000)] = 30
     """Frames per training clip. Frames at the end of a shot that do not fill a clip are dropped.
     A test clip is a whole shot, but see `spread` and `max_test_frames`."""
-    stride: Count | None
+    stride: Count | None = None
     """Frames between the starts of two training clips; null = same as `frames`."""
     spread: bool = False
     """Draw clips from all parts of a sequence: a training clip for every `stride` frames, and `max_test_frames` in
@@ -117,7 +117,7 @@ class Clips(Section):
     max_test_frames: Count | None = None
     """Maximum number of test frames of each sequence; null = all. See `spread` for their places.
     Where they are not spread, a value below `frames` counts as `frames`."""
-    max_repeated: Fraction | None = None
+    max_repeated: Fraction | None = 0.8
     """A clip is left out if more than this share of its frames repeat the one before, or if it shows one image for
     most of its length. `left_out.csv` lists them. null = all are kept."""
     storage: Literal["lossless", "video"] = "lossless"

@@ -39,8 +39,6 @@ MapName = Annotated[str, AfterValidator(checked_map_name)]
 class ExtraMap(Backend):
     """A map with any number of channels: see docs/guide/tasks.md. Only a dataset has this section."""
 
-    options: dict[str, Any] = Field(default={})
-    """Keyword arguments of `build` in the file of the backend."""
     batch_size: Count = 4
     """Frames per batch."""
     input: bool = True

@@ -18,41 +18,41 @@ class Weights(Section):
     `diagnostics.py` measures have other endings, such as `_total`, `_gradient` and `_auc`.
     """
 
-    image_gan: NonNegativeFloat
+    image_gan: NonNegativeFloat = 0.5
     """The generator's adversarial loss from the image discriminator."""
-    image_feature_matching: NonNegativeFloat
+    image_feature_matching: NonNegativeFloat = 10.0
     """Distance between the image discriminator's features of real and generated frames. It trains the generator."""
-    image_real: NonNegativeFloat
+    image_real: NonNegativeFloat = 0.5
     """The image discriminator's loss on real frames."""
-    image_fake: NonNegativeFloat
+    image_fake: NonNegativeFloat = 0.5
     """The image discriminator's loss on generated frames."""
-    video_gan: NonNegativeFloat
+    video_gan: NonNegativeFloat = 1.0
     """The generator's adversarial loss from the video discriminator."""
-    video_feature_matching: NonNegativeFloat
+    video_feature_matching: NonNegativeFloat = 10.0
     """Distance between the video discriminator's features of real and generated frames. It trains the generator."""
-    video_real: NonNegativeFloat
+    video_real: NonNegativeFloat = 0.5
     """The video discriminator's loss on real frames."""
-    video_fake: NonNegativeFloat
+    video_fake: NonNegativeFloat = 0.5
     """The video discriminator's loss on generated frames."""
-    face_gan: NonNegativeFloat
+    face_gan: NonNegativeFloat = 2.0
     """The generator's adversarial loss from the face discriminator."""
-    face_feature_matching: NonNegativeFloat
+    face_feature_matching: NonNegativeFloat = 20.0
     """Distance between the face discriminator's features of real and generated frames. It trains the generator."""
-    face_real: NonNegativeFloat
+    face_real: NonNegativeFloat = 1.0
     """The face discriminator's loss on real frames."""
-    face_fake: NonNegativeFloat
+    face_fake: NonNegativeFloat = 1.0
     """The face discriminator's loss on generated frames."""
-    perceptual: NonNegativeFloat
+    perceptual: NonNegativeFloat = 10.0
     """Distance between features of a pretrained network: see `vgg_weights`."""
-    reconstruction: NonNegativeFloat
+    reconstruction: NonNegativeFloat = 20.0
     """L1 distance of colours; not in the paper."""
-    optical_flow: NonNegativeFloat
+    optical_flow: NonNegativeFloat = 5.0
     """Difference between the predicted and the stored optical flow."""
-    flow_warp: NonNegativeFloat
+    flow_warp: NonNegativeFloat = 5.0
     """Difference between a real frame and the previous real frame, warped by the predicted optical flow."""
-    temporal_warp: NonNegativeFloat
+    temporal_warp: NonNegativeFloat = 10.0
     """Difference between a generated frame and the previous generated frame, warped by the stored optical flow."""
-    mask: NonNegativeFloat
+    mask: NonNegativeFloat = 0.0
     """Share of new pixels where the previous frame could be warped instead."""
 
 

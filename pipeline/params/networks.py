@@ -19,37 +19,37 @@ class Generator(Section):
     It has one network for each scale (image size); each refines the result of the one before.
     """
 
-    width: Many
+    width: Many = 16
     """Channels of the coarsest scale before the first downsampling. Each finer scale has half as many."""
-    downsamplings: Few
+    downsamplings: Few = 3
     """How many times the network of the coarsest scale halves the size of its features. The others do it once."""
-    blocks: Many
+    blocks: Many = 4
     """Residual blocks at the coarsest scale."""
-    fine_blocks: Many
+    fine_blocks: Many = 3
     """Residual blocks at each finer scale."""
-    scales: Few
+    scales: Few = 1
     """Number of scales. Each doubles the image size of the one before."""
-    past_frames: Few
+    past_frames: Few = 2
     """Number of earlier frames that the generator sees."""
-    architecture: Literal["slim", "unet", "paper"]
+    architecture: Literal["slim", "unet", "paper"] = "unet"
     """`unet` has skip connections and learns faster.
     `slim` does almost the same with less than half of the multiplications. `paper` fits published weights."""
-    norm: Literal["instance", "batch", "paper"]
+    norm: Literal["instance", "batch", "paper"] = "instance"
     """Also for the discriminators. `instance` has no weights. `paper` is NVIDIA's batch norm as it acts on their eight
     GPUs: it has weights, and the generator normalizes each frame alone; for discriminators, see `norm_groups`.
     Unlike `batch`, it works with `checkpointing` and on several GPUs."""
-    foreground: bool
+    foreground: bool = False
     """Whether a separate branch of the network generates people of poses, or the classes that the palette marks as
     foreground."""
-    warping: bool
+    warping: bool = True
     """Whether to blend in the previous frame, warped by the predicted optical flow."""
-    blend: Literal["foreground_last", "paper"]
+    blend: Literal["foreground_last", "paper"] = "foreground_last"
     """`foreground_last` never warps the foreground, as in NVIDIA's code; `paper` follows the paper's formula."""
-    mask: Literal["soft", "binary"]
+    mask: Literal["soft", "binary"] = "soft"
     """Whether the blending mask may take any value in [0, 1], or only 0 and 1."""
-    each_alone: bool
+    each_alone: bool = False
     """Whether to generate each frame without past frames, as pix2pixHD does. Needs `warping: false`."""
-    flow_from_maps: bool = False
+    flow_from_maps: bool = True
     """Whether to compute the optical flow from the maps. The network then predicts only what this flow lacks."""
     computed_motion: bool = False
     """Whether to compute the optical flow and the blending mask instead of learning them, so that invented textures
@@ -129,24 +129,24 @@ class Generator(Section):
 class ImageGenerator(Section):
     """pix2pixHD's generator: a global generator and, optionally, a local enhancer, which doubles the image size."""
 
-    width: Many
+    width: Many = 16
     """Channels of the global generator before the first downsampling."""
-    downsamplings: Few
+    downsamplings: Few = 3
     """How many times the global generator halves the size of its features."""
-    blocks: Many
+    blocks: Many = 4
     """Residual blocks of the global generator."""
-    local_blocks: Annotated[int, Field(ge=0, le=10_000)]
+    local_blocks: Annotated[int, Field(ge=0, le=10_000)] = 0
     """Residual blocks of the local enhancer; 0 = none."""
 
 
 class Discriminator(Section):
     """A PatchGAN discriminator, which scores overlapping patches of an image."""
 
-    width: Many
+    width: Many = 16
     """Channels after the first layer of the finest scale. There are at most 64, so larger values change nothing."""
-    layers: Few
+    layers: Few = 3
     """Number of layers that halve the size."""
-    scales: Few
+    scales: Few = 2
     """Number of image sizes. Each has its own network, and is half as large as the one before."""
 
 
@@ -160,7 +160,7 @@ class Appearance(Section):
 
 
 class VideoDiscriminator(Discriminator):
-    strides: list[Few]
+    strides: list[Few] = Field(default=[1, 3])
     """There is one discriminator for each stride.
     It sees three frames with this distance, and the optical flow between them."""
 

@@ -13,23 +13,23 @@ from pipeline.params.section import Count, CountOrZero, Few, Fraction, Many, Pix
 class PhaseSettings(Section):
     """Settings that each phase of the training has. `train` holds those of the last phase."""
 
-    steps: Count
-    learning_rate: PositiveFloat
-    decay_from: Fraction
+    steps: Count = 250
+    learning_rate: PositiveFloat = 0.001
+    decay_from: Fraction = 0.5
     """After this fraction of the steps, the learning rate decays linearly to 0."""
     decay_stairs: Count | None = None
     """The learning rate decays in this many equal stairs, such as one for each epoch; null = at every step."""
-    window_frames: Many
+    window_frames: Many = 4
     """Frames of each sequence that are generated in one step."""
-    sequence_frames: Count
+    sequence_frames: Count = 12
     """Length of a sequence, a multiple of `window_frames`.
     Each step continues the sequences of the step before until they end.
     Limited to the median length of the clips."""
-    double_every: Count | None
+    double_every: Count | None = None
     """Double the length of sequences every this many steps; null = never.
     A phase of single frames needs null to stay one."""
-    batch_size: Many
-    discriminators: bool
+    batch_size: Many = 1
+    discriminators: bool = True
     """Whether to use discriminators. Without them, a step takes about half the time."""
     norm_groups: Few = 1
     """With `generator.norm: paper`, discriminators split a window into this many groups of frames, each with its own

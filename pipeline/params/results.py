@@ -13,9 +13,9 @@ Crf = Annotated[int, Field(ge=0, le=51)]
 
 
 class Synthesize(Section):
-    first_frame: Literal["itself", "image_generator", "given"]
+    first_frame: Literal["itself", "image_generator", "given"] = "itself"
     """Where the first frames of a video come from: vid2vid itself, the image generator, or (`given`) the real video."""
-    crf: Crf
+    crf: Crf = 18
     """For the mp4. The frames are also saved without loss."""
     save_input: bool = False
     """Also save the maps as images. `evaluate` then scores them, as the baseline `unchanged_input`."""
@@ -49,12 +49,12 @@ def checked_metrics(names: list[str]) -> list[str]:
 
 
 class Evaluate(Section):
-    stride: Count
+    stride: Count = 1
     """The warping error compares each frame with the one this many frames earlier.
     Must be one of `optical_flow.strides`."""
-    pairs: Count
+    pairs: Count = 5
     """Pairs of frames in each clip that the distances compare. They are the slowest scores."""
-    video_network: VideoNetwork | None
+    video_network: VideoNetwork | None = None
     """null = no video FID, except by `vid2vid score --fid`."""
     metrics: Annotated[list[str], AfterValidator(checked_metrics)] = Field(default=[])
     """Further scores, such as [ssim, lpips, fvd]: see docs/reference/scores.md."""
@@ -88,11 +88,11 @@ def continues_frames(method: str) -> bool:
 class Tables(Section):
     """The comparison of `make tables`."""
 
-    methods: list[MethodName]
+    methods: list[MethodName] = Field(default=["vid2vid", "pix2pix_hd", "covst", "no_warping"])
     """`custom` is the generator of `train.generator.file`. It is compared whenever there is one, also if not listed."""
-    seeds: Annotated[list[CountOrZero], Field(min_length=1)]
+    seeds: Annotated[list[CountOrZero], Field(min_length=1)] = Field(default=[1])
     """Each method is trained once with each of these random seeds."""
-    long_frames: Count
+    long_frames: Count = 600
     """Test clips with this many frames or more are scored in their own table."""
     from_train: bool = False
     """With true, `train.seed` replaces the first seed, and vid2vid with it is the model of the stage `train`.
@@ -116,6 +116,6 @@ class Tables(Section):
 
 
 class Report(Section):
-    clips: Count
+    clips: Count = 6
     """Test clips on the page, the longest first."""
-    crf: Crf
+    crf: Crf = 20

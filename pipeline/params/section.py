@@ -78,18 +78,18 @@ class Section(BaseModel):
 
 
 class Machine(Section):
-    device: Literal["cpu", "cuda"]
-    threads: Annotated[int, Field(gt=0, le=MOST_THREADS)]
+    device: Literal["cpu", "cuda"] = "cpu"
+    threads: Annotated[int, Field(gt=0, le=MOST_THREADS)] = 2
     """CPU threads of stages that process the whole dataset at once, such as training, and for tracking objects.
     Other stages use one thread per worker."""
-    devices: Many
+    devices: Many = 1
     """Number of GPUs. Each worker gets one of them. Training splits its batches between them: it uses fewer GPUs if a
     batch size is no multiple of this number. For several machines see docs/guide/gpu-and-servers.md."""
-    workers: Many
+    workers: Many = 2
     """Number of processes that work on clips at the same time. Stages on the CPU share them."""
-    task_runner: Literal["local", "dask"]
+    task_runner: Literal["local", "dask"] = "local"
     """Where stages compute: on this machine, or on the Dask cluster at DASK_SCHEDULER_ADDRESS."""
-    workers_per_gpu: Count | None = None
+    workers_per_gpu: Count | None = 2
     """Most workers on one GPU, in stages that run a network there.
     Each loads its own copy. null = no limit besides `workers`."""
     stall_seconds: Count | None = 1800

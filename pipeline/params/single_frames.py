@@ -41,13 +41,13 @@ class ImagePhase(Section):
 class TrainImageGenerator(Section):
     """pix2pixHD, which can generate the first frames of a video. All other settings are taken from `train`."""
 
-    enabled: bool
-    generator: ImageGenerator
-    scales: Few
+    enabled: bool = False
+    generator: ImageGenerator = ImageGenerator()
+    scales: Few = 2
     """Number of the discriminator's scales."""
-    steps: Count
-    learning_rate: PositiveFloat
-    batch_size: Many
+    steps: Count = 400
+    learning_rate: PositiveFloat = 0.001
+    batch_size: Many = 4
     decay_from: Fraction | None = None
     """null = that of `train`."""
     decay_stairs: Count | None = None

@@ -29,16 +29,18 @@ NO_WARPING = {"warping": False, "blend": "foreground_last", "mask": "soft"}
 class Augmentation(Section):
     """Random changes. All frames, maps and optical flow of a sequence are changed in the same way."""
 
-    flip: Fraction
+    flip: Fraction = 0.0
     """Probability of a horizontal flip; must be 0 for poses."""
-    scale_range: Annotated[list[Annotated[float, Field(ge=1, le=10)]], Field(min_length=2, max_length=2), Ascending]
+    scale_range: Annotated[list[Annotated[float, Field(ge=1, le=10)]], Field(min_length=2, max_length=2), Ascending] = (
+        Field(default=[1.0, 1.0])
+    )
     """Frames are upscaled by a random factor in this range, then cropped."""
-    crop: Size | None
+    crop: Size | None = None
     """Width and height of the random crop; null = the size of the clips."""
-    spacing: Annotated[list[Few], Field(min_length=1)]
+    spacing: Annotated[list[Few], Field(min_length=1)] = Field(default=[1])
     """Possible distances between successive frames of a sequence; 1 = use every frame of the clip. Optical flow
     must be stored for each distance times each stride of the video discriminators."""
-    drop_parts: Fraction
+    drop_parts: Fraction = 0.0
     """Probability of leaving out a body part, limb, hand or face of a pose."""
     add_things: Annotated[int, Field(ge=0, le=100)] = 0
     """Each sequence gets up to this many of the cars, people and other objects that `vid2vid play` can add.
@@ -66,15 +68,15 @@ class Augmentation(Section):
 class TrainingValidation(Section):
     """Measures loss terms on training clips that are held out."""
 
-    every: Count | None
+    every: Count | None = None
     """Steps between two validations; null = never validate."""
-    clips: Count
+    clips: Count = 1
     """How many training clips are held out."""
-    frames: Count
+    frames: Count = 16
     """Frames generated for each of them."""
-    measure: Literal["reconstruction", "perceptual", "temporal_warp"]
+    measure: Literal["reconstruction", "perceptual", "temporal_warp"] = "reconstruction"
     """The loss term by which the best generator is chosen."""
-    take: Literal["last", "best"]
+    take: Literal["last", "best"] = "last"
     """Which generator is the result of the training."""
 
     @model_validator(mode="after")
@@ -87,9 +89,9 @@ class TrainingValidation(Section):
 class Checkpoints(Section):
     """Copies of the generator at earlier steps, kept in the result. Each is a model: NAME@STEP."""
 
-    every: Count
+    every: Count = 1000
     """Steps between two copies."""
-    keep: CountOrZero
+    keep: CountOrZero = 0
     """Number of copies to keep: the last ones."""
 
 
@@ -98,17 +100,17 @@ class Train(PhaseSettings):
 
     not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every", "checkpointing"})
 
-    generator: Generator
+    generator: Generator = Generator()
     refiner: RefinerTraining | None = None
     """null = the generator is trained at the resolution of the clips."""
-    appearance: Appearance | Literal["colours"] | None
+    appearance: Appearance | Literal["colours"] | None = None
     """The encoder needs instances, and cannot have a refiner. colours = use the mean colour of each class instead;
     null = one appearance."""
-    image_discriminator: Discriminator
-    video_discriminator: VideoDiscriminator
-    face_discriminator: FaceDiscriminator | None
+    image_discriminator: Discriminator = Discriminator()
+    video_discriminator: VideoDiscriminator = VideoDiscriminator()
+    face_discriminator: FaceDiscriminator | None = None
     """Only for maps with poses; null = none."""
-    discriminators_see: Literal["maps_and_frames", "features"] = "maps_and_frames"
+    discriminators_see: Literal["maps_and_frames", "features"] = "features"
     """`maps_and_frames` is the paper's form, which needs thousands of steps. `features`: the features of the perceptual
     network. These discriminators help after dozens of steps, and hardly take time. The sizes of the image and video
     discriminators have no effect then."""
@@ -127,22 +129,22 @@ class Train(PhaseSettings):
     downscaling: Literal["pooling", "paper"] = "pooling"
     """How phases with fewer scales get their smaller input. `pooling` averages frames and maps. `paper` scales frames
     bicubically and takes the nearest pixel of maps, which loses thin lines."""
-    gan: Literal["lsgan", "hinge"]
+    gan: Literal["lsgan", "hinge"] = "lsgan"
     """The loss function for all discriminators; with `features`, it is always hinge."""
-    weights: Weights
+    weights: Weights = Weights()
     losses: Annotated[dict[LossName, OwnLoss], MayBeEmpty] = Field(default={})
     """Custom loss terms, by their names: see docs/guide/custom-code.md."""
-    vgg_weights: str | None
+    vgg_weights: str | None = None
     """Path or name of torchvision's VGG19 weights for the perceptual term; null = MobileNetV2."""
-    mobilenet_weights: str | None = None
+    mobilenet_weights: str | None = "mobilenetv2_100.ra_in1k"
     """Path or name of MobileNetV2 weights of timm or torchvision, used if `vgg_weights` is null.
     `mobilenetv2_100.ra_in1k` is on the Hugging Face hub. null = `mobilenet_v2-imagenet`, of torchvision."""
-    vgg_imagenet_norm: bool
+    vgg_imagenet_norm: bool = False
     """Whether frames are normalised with ImageNet's mean and deviation for VGG19; NVIDIA's code does not."""
-    initial_weights: str | None
+    initial_weights: str | None = None
     """Another model to start from: its folder or generator.safetensors, or hf:OWNER/MODEL@COMMIT; null = random
     weights."""
-    initial_channels: Literal["by_position", "by_name"] = "by_position"
+    initial_channels: Literal["by_position", "by_name"] = "by_name"
     """How the inputs get their initial weights. `by_name` matches classes and maps, whatever their order, and starts
     new ones at random. `by_position` needs the same number of channels."""
     earlier_phases: list[Phase]
@@ -159,33 +161,33 @@ class Train(PhaseSettings):
     are, and the methods of the tables stop there, too. null = after the last step."""
     accumulate: Annotated[int, Field(gt=0, le=1024)] = 1
     """For a custom generator with its own `loss`: each step averages the gradients of this many batches."""
-    gradient_frames: Count
+    gradient_frames: Count = 1
     """Backpropagate through this many successive generated frames."""
-    start_from_nothing: Fraction
+    start_from_nothing: Fraction = 1.0
     """Fraction of sequences that start without past frames, as in synthesis. The others start from real frames."""
-    augmentation: Augmentation
-    ema_decay: Annotated[float, Field(ge=0, lt=1)]
+    augmentation: Augmentation = Augmentation()
+    ema_decay: Annotated[float, Field(ge=0, lt=1)] = 0.0
     """The result is an exponential moving average of the generator's weights with this decay; 0 = no average."""
     ema_debias: bool = False
     """Correct the average for its start, as Adam does. false = the first step keeps a share of `ema_decay ** steps`."""
-    validation: TrainingValidation
-    checkpoints: Checkpoints
-    save_every: Count
+    validation: TrainingValidation = TrainingValidation()
+    checkpoints: Checkpoints = Checkpoints()
+    save_every: Count = 100
     """Steps between two saved states. An interrupted training continues from the last one."""
-    log_every: Count
+    log_every: Count = 10
     """Steps per row of losses.csv, which has their mean."""
-    preview_every: Count
+    preview_every: Count = 50
     """Steps between two preview images."""
-    precision: Literal["float32", "bfloat16", "float16"]
+    precision: Literal["float32", "bfloat16", "float16"] = "float32"
     """Precision of convolutions (autocast). float16 needs a GPU. bfloat16 is very slow on processors without
     instructions for it, and needs far more memory on GPUs before Ampere."""
-    compile: bool | Literal["auto"]
+    compile: bool | Literal["auto"] = False
     """Use torch.compile, which takes minutes at the start of a phase. `auto` compiles the built-in networks on a GPU,
     in phases that are long enough to repay it. On a CPU, it gains nothing. Changing it restarts no training."""
-    checkpointing: bool | Literal["auto"]
+    checkpointing: bool | Literal["auto"] = False
     """Use gradient checkpointing. It needs less memory, but computes frames twice. `auto` turns it off in phases that
     need less than 75 % of the GPU's memory without it; on a CPU, it means true."""
-    seed: CountOrZero
+    seed: CountOrZero = 0
 
     @property
     def group_strides(self) -> list[int]:
