@@ -41,8 +41,6 @@ stages:
       - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
       params:
-      - machine.device
-      - machine.threads
       - segmentation_model
       - segmentation
       - datasets.${key}.segmentation_model
@@ -62,7 +60,6 @@ stages:
       - data/${item.segmentation.weights_from}/segmentation_model/manifest.csv
       - data/${key}/clips/manifest.csv
       params:
-      - machine.device
       - segmentation
       - datasets.${key}.segmentation
       - data/${key}.hashes.yaml:
@@ -94,7 +91,6 @@ stages:
       deps:
       - data/${key}/clips/manifest.csv
       params:
-      - machine.device
       - optical_flow
       - datasets.${key}.optical_flow
       - data/${key}.hashes.yaml:
@@ -112,7 +108,6 @@ stages:
       - data/${key}/optical_flow/manifest.csv
       - data/${key}/segmentation/manifest.csv
       params:
-      - machine.device
       - instances
       - datasets.${key}.instances
       - data/${key}.hashes.yaml:
@@ -128,7 +123,6 @@ stages:
       deps:
       - data/${key}/clips/manifest.csv
       params:
-      - machine.device
       - pose
       - datasets.${key}.pose
       - data/${key}.hashes.yaml:
@@ -144,7 +138,6 @@ stages:
       deps:
       - data/${key}/clips/manifest.csv
       params:
-      - machine.device
       - edges
       - datasets.${key}.edges
       - data/${key}.hashes.yaml:
@@ -161,7 +154,6 @@ stages:
       - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
       params:
-      - machine.device
       - datasets.${key}.source
       - datasets.${key}.clips
       - datasets.${key}.segmentation_model
@@ -186,7 +178,6 @@ stages:
       - data/${key}.files.csv
       - data/${key}/clips/manifest.csv
       params:
-      - machine.device
       - datasets.${key}.source
       - datasets.${key}.clips
       - datasets.${key}.segmentation_model
@@ -306,8 +297,6 @@ stages:
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
       params:
-      - machine.device
-      - machine.threads
       - train
       - datasets.${key}.train
       - data/${key}.hashes.yaml:
@@ -340,8 +329,6 @@ stages:
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
       params:
-      - machine.device
-      - machine.threads
       - train
       - train_image_generator
       - datasets.${key}.train
@@ -367,7 +354,6 @@ stages:
       - data/${key}/train/manifest.csv
       - data/${key}/train_image_generator/manifest.csv
       params:
-      - machine.device
       - synthesize
       - datasets.${key}.synthesize
       - data/${key}.hashes.yaml:
@@ -390,8 +376,6 @@ stages:
       - data/${key}/synthesize/manifest.csv
       - data/${key}/train/manifest.csv
       params:
-      - machine.device
-      - machine.threads
       - evaluate
       - datasets.${key}.evaluate
       - datasets.${key}.source

@@ -16,6 +16,7 @@ from pipeline.engine.cache import records
 from pipeline.engine.checkpoints import model_status
 from pipeline.engine.checkpoints.model_records import portable_settings
 from pipeline.engine.checks.split_leaks import sequence_groups
+from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.evaluation.real_clips import ReadFrame, RealClip
 from pipeline.evaluation.report.comparison import ComparedMethod, scoring_settings
@@ -89,7 +90,7 @@ class Experiment:
             locked = dvc_lock.read_entry(self._fetch(paths.DVC_LOCK), stage, self.dataset)
             with suppress(KeyError, ValueError):  # the lock of an older release may have other settings
                 sections[stage] = params.SECTIONS[stage](
-                    **records.locked_settings(locked, [stage], self.dataset)[stage]
+                    **records.locked_settings(locked, STAGES[stage], self.dataset)[stage]
                 )
         return self._entry.model_copy(update=sections)
 

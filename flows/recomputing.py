@@ -28,8 +28,7 @@ def with_request(stage: str | None, targets: list[Target], time: datetime | None
     entry = all_params.entry(dataset)
     now = _as_number(time or datetime.now(UTC))
     numbers = entry.recompute | {stage: max(now, entry.recompute.get(stage, 0) + 1)}
-    clips = entry.clips.model_copy(update={"keep_older": False}) if stage == "clips" else entry.clips
-    return all_params.with_entry(dataset, entry.model_copy(update={"recompute": numbers, "clips": clips}))
+    return all_params.with_entry(dataset, entry.model_copy(update={"recompute": numbers}))
 
 
 def save_request(

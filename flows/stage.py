@@ -113,8 +113,6 @@ def _update_output(target: Target, abandoned: Callable[[], bool], *, is_under_dv
 
     all_params = load(paths.PARAMS)
     versions.require_updated(all_params, [target.dataset])
-    if is_under_dvc and STAGES[target.stage].per == "sequence" and all_params.entry(target.dataset).clips.keep_older:
-        _restore_output(target)  # DVC has removed the clips of an older release, which the stage needs to reuse them
     if _is_kept_without_footage(target, is_under_dvc=is_under_dvc):
         return True
     subprocesses.terminate_when(abandoned)

@@ -1,6 +1,7 @@
 """Where files and folders are. docs/reference/files.md lists the files of each stage.
 
 data/<dataset>.files.csv              raw files with hashes (in git)
+data/<dataset>.adopted.csv            the keys of results that an earlier release has made (in git)
 data/<dataset>.hashes.yaml            hashes of weights, backends and palettes (in git)
 data/<dataset>.clips.csv              clips with their splits (in git)
 data/<dataset>.labels/                pictures that somebody has labelled with `vid2vid label` (in git)
@@ -28,8 +29,6 @@ DVC_YAML = Path("dvc.yaml")
 DVC_LOCK = Path("dvc.lock")
 TABLES_DVC_YAML = Path("tables/dvc.yaml")
 DATA = Path("data")
-OLDER_IMPORTS = DATA / "older_imports.txt"
-"""See `tracked_imports` in runtime/user_code.py."""
 REPORTS = Path("reports")
 LAST_PREVIEW = "preview.last.png"
 """In the folder `media` of a report. The name has no step, so that `dvc plots diff` can pair two trainings."""
@@ -105,6 +104,10 @@ def weights() -> Path:
 def files_table(dataset: str) -> Path:
     """Returns the table of raw files."""
     return DATA / f"{dataset}.files.csv"
+
+
+def adopted_keys(dataset: str) -> Path:
+    return DATA / f"{dataset}.adopted.csv"
 
 
 def file_hashes(dataset: str) -> Path:

@@ -23,7 +23,6 @@ stages:
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
       params:
-      - machine.device
       - train
       - synthesize
       - tables
@@ -57,8 +56,6 @@ stages:
       - data/${key}/pose/manifest.csv
       - data/${key}/segmentation/manifest.csv
       params:
-      - machine.device
-      - machine.threads
       - evaluate
       - tables
       - report

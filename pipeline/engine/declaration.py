@@ -61,8 +61,8 @@ class Stage:
     # When it runs
     version: int = 1
     """Raise it when a change of the code changes results, so that they are recomputed. It is part of their keys."""
-    only_for: tuple[tuple[int, Application], ...] = ()
-    """Versions that have changed only the results of one application. Other datasets skip them."""
+    unused_modules: tuple[str, ...] = ()
+    """Modules that its code imports but never calls. An edit of them, or of what they import, recomputes nothing."""
     is_used: Callable[[params.Entry, str], bool] | None = None
     """Takes a dataset and its name. By default, the stage is used unless its own section is unset or has no backend."""
     derived_settings: Callable[[params.Entry], dict[str, params.Section]] | None = None
@@ -83,10 +83,6 @@ class Stage:
     # How it runs
     uses_device: bool = False
     """Whether its context has `machine.device`, instead of the CPU."""
-    machine_in_key: bool = False
-    """Whether the device counts in its cache keys, and for `per="dataset"` also the number of threads.
-    Set it if the stage itself computes with torch. A backend declares `MACHINE_IN_KEY` instead.
-    If this followed from the imports, moving an import could discard stored results."""
     has_clip_subjobs: bool = False
     """Whether it calls `context.for_clips` or `context.clip_files`."""
     has_checkpoints: bool = False
@@ -105,15 +101,6 @@ class Stage:
     """Whether its output gets the captions, outside of its key: see page_notes.py."""
     page_title: str = ""
     """If it writes index.html, the text of the link in the Prefect UI."""
-
-    def version_for(self, application: Application | None, version: int | None = None) -> int:
-        """Returns the version that counts in the keys of a dataset.
-
-        `version`: that of the project; None = the installed one.
-        """
-        skipped = {number for number, changed in self.only_for if changed != application}
-        newest = version or self.version
-        return max(number for number in range(1, newest + 1) if number not in skipped)
 
     def for_application(self, application: Application | None) -> Stage:
         """Returns the stage with the application's overrides applied."""

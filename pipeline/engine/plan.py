@@ -10,7 +10,6 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.context import StageContext
 from pipeline.engine import raw_scan
-from pipeline.engine.cache import older_clips
 from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.cache.training_keys import TrainingKeys, keys_for
 from pipeline.engine.checkpoints.model_records import ModelRecord
@@ -86,8 +85,6 @@ class StagePlan:
         self.inputs = self.kind.inputs()
         self.chosen = {name: keys.for_job(inputs).choose(inputs) for name, inputs in self.inputs.items()}
         """The inputs and the key of each job, by its name."""
-        if stage.per == "sequence" and keys.entry.clips.keep_older and upstream.sample is None:
-            self.chosen |= older_clips.kept_keys(keys, self.inputs, self.chosen, {*upstream.raw.values()})
         self.results = [self.kind.result(name, key) for name, key in self.chosen.items()]
         """Plans with equal results give the same output."""
 
@@ -109,7 +106,7 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> StageP
     all_params.require(dataset)
     for name in stage.models(all_params.entry(dataset)):  # plain `dvc repro` does not know that it needs them
         training = plan(STAGES[name], dataset, all_params, store)
-        if training.keys.version_in_use(training.inputs[manifest.WHOLE]) is None:
+        if not training.keys.is_current(training.inputs[manifest.WHOLE]):
             raise InputError(
                 f"the tables take the model of {name}@{dataset}, which is not up to date: "
                 f"`vid2vid run {dataset} --stage tables` runs both"
@@ -168,7 +165,10 @@ def _job_maker(keys: StageKeys) -> Callable[[str, str, Inputs, dict[str, Any]], 
         "dataset_name": dataset,
         "generator": entry.train.generator,
     }
-    made_by = {**keys.shared, "version": stage.version_for(entry.application), "libraries": keys.libraries}
+    settings = {name: one.model_dump(mode="json", exclude={*one.not_in_key}) for name, one in keys.sections.items()}
+    made_by = keys.shared | {"parameters": settings, "libraries": keys.libraries}
+    if not GPU_LIBRARIES.isdisjoint(keys.libraries):  # other results are the same on every machine
+        made_by |= {"device": device, "threads": keys.threads}
     starts_processes = stage.trains_generator and torchrun.this_process().world_size == 1
     processes = parallel_training.training_processes(stage.name, dataset, keys.all_params) if starts_processes else 1
 

@@ -79,8 +79,8 @@ def _warn_if_dvc_lacks_files(path: Path, sizes: list[int]) -> None:
 def _unused_media(entry: params.Entry, files: list[str]) -> set[str]:
     """Returns the media files that no sequence uses, such as those of an unused split."""
     media = {file for file in files if raw_files.is_in_source(file) and file.lower().endswith(MEDIA)}
-    if len(media) < 2 or (entry.clips.keep_older and not getattr(entry.source, "sequences", None)):
-        return set()  # older_clips.py recognizes the footage of former sequences by its hashes
+    if len(media) < 2:
+        return set()
     with suppress_unless_encoding(InputError):  # the stage that reads the files reports it
         media -= {file for sequence in find_sequences(entry.source, sorted(files)) for file in sequence.all_files}
         media -= {file for given in extra_maps.find_given_maps(entry, files).values() for file in given.files}

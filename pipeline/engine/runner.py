@@ -4,7 +4,6 @@ import shutil
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
-from copy import copy
 from dataclasses import dataclass
 from itertools import groupby
 from pathlib import Path
@@ -16,9 +15,7 @@ from pipeline.engine.cache import foreign_files
 from pipeline.engine.cache.publish import AllLeftOut, publish
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.cache.stage_outputs import require_complete
-from pipeline.engine.cache.training_keys import TrainingKeys
-from pipeline.engine.checkpoints import resuming
-from pipeline.engine.checks import preflight, raw_changes, sequence_checks
+from pipeline.engine.checks import kept_models, preflight, raw_changes, sequence_checks
 from pipeline.engine.dry_run import causes
 from pipeline.engine.plan import Job, StagePlan, plan
 from pipeline.engine.stages import STAGES
@@ -121,6 +118,7 @@ def _plan_and_check(target: Target, store: Store, *, is_checked: bool) -> tuple[
         check()  # it has the better message
         raise
     missing = [job for job in planned.jobs if not job.is_stored()]
+    kept_models.require_kept(planned, [job.name for job in missing])
     if missing or not planned.jobs:
         check()
         planned.kind.check_before_computing()
@@ -132,7 +130,7 @@ def _plan_and_check(target: Target, store: Store, *, is_checked: bool) -> tuple[
 
 def _log_causes(planned: StagePlan, target: Target) -> None:
     last = RunRecord.last(planned.keys.stage, target.dataset, planned.keys.store)
-    if last and (changes := causes.list_changes(planned, last, RunRecord.from_plan(planned), {})):
+    if last and (changes := causes.list_changes(planned, last, RunRecord.from_plan(planned))):
         log.note(f"{target} runs again, because {format_names(changes)}")
 
 
@@ -140,9 +138,6 @@ def _compute(planned: StagePlan, missing: list[Job], observer: Observer) -> list
     keys = planned.keys
     stage, target = keys.stage, Target(keys.stage.name, keys.dataset)
     require_complete([*stage.reads(), *stage.models(keys.entry)], keys.dataset)
-    if isinstance(keys, TrainingKeys):
-        for job in missing:
-            resuming.adopt_checkpoint(keys, planned.inputs[job.name], job.key)
     # The longest clips start first, so that the workers end at about the same time.
     lengths = {row["clip"]: row["num_frames"] for row in planned.kind.clips}
     jobs = [with_subjobs(job, keys.dataset) for job in sorted(missing, key=lambda job: -lengths.get(job.name, 0))]
@@ -180,14 +175,13 @@ def _plan_again(begun: StagePlan) -> StagePlan:
     """
     stage, dataset = begun.keys.stage, begun.keys.dataset
     try:
-        all_params = copy(load(paths.PARAMS))
-        all_params.machine = begun.keys.all_params.machine  # a finished result keeps its device and its threads
+        all_params = load(paths.PARAMS)
         if is_unused(stage.name, dataset, all_params):
             raise InputError(f"{dataset} no longer uses it")
         now = plan(stage, dataset, all_params, begun.keys.store)
         if now.results == begun.results:
             return now
-        reasons = causes.list_changes(now, RunRecord.from_plan(begun), RunRecord.from_plan(now), {})
+        reasons = causes.list_changes(now, RunRecord.from_plan(begun), RunRecord.from_plan(now))
         change = format_names(reasons) or "its inputs or its version are different"
     except InputError as error:
         change = one_line(error)

@@ -13,6 +13,7 @@ SCAN = "scan"
 """The first stage in dvc.yaml. It only lists files for DVC, so it has no results and is not in STAGES."""
 LABELLED_SPLITS = ("train", "test", TEST_IMAGE)
 """The splits that the segmentation model labels."""
+VIDEO_ENCODER = ("pipeline.io.video.encoding",)
 PAGE = ("index.html",)
 VIDEO_MODEL = ("losses.csv", "networks/generator.json", "networks/generator.safetensors")
 IMAGE_MODEL = ("losses.csv", "networks/image_generator.json", "networks/image_generator.safetensors")
@@ -74,7 +75,6 @@ STAGES = {
             only_labelled=True,
             is_shared=True,
             uses_device=True,
-            machine_in_key=True,
             has_checkpoints=True,
         ),
         Stage(
@@ -182,9 +182,9 @@ STAGES = {
             settings={"p": params.Train},
             splits=("train",),
             uses_device=True,
-            machine_in_key=True,
             has_checkpoints=True,
             trains_generator=True,
+            unused_modules=VIDEO_ENCODER,
             files=VIDEO_MODEL,
             is_main_model=True,
         ),
@@ -198,9 +198,9 @@ STAGES = {
             derived_settings=_for_single_frames,
             splits=("train",),
             uses_device=True,
-            machine_in_key=True,
             has_checkpoints=True,
             trains_generator=True,
+            unused_modules=VIDEO_ENCODER,
             files=IMAGE_MODEL,
         ),
         Stage(
@@ -211,11 +211,9 @@ STAGES = {
             settings={"p": params.Synthesize},
             needs=(Need.ROOT, Need.MODEL_TYPE, Need.GENERATOR),
             version=4,
-            only_for=((2, "edit"), (3, "place"), (4, "edit")),
             splits=("test",),
             needs_tests=True,
             uses_device=True,
-            machine_in_key=True,
             files=("frames.zip",),
         ),
         Stage(
@@ -228,7 +226,6 @@ STAGES = {
             version=4,
             needs_tests=True,
             uses_device=True,
-            machine_in_key=True,
             has_clip_subjobs=True,
             has_metrics=True,
         ),
@@ -240,7 +237,6 @@ STAGES = {
             settings={"p": params.Report, "training": params.Train},
             needs=(Need.DATASET_NAME,),
             version=4,
-            only_for=((3, "edit"),),
             needs_tests=True,
             files=PAGE,
             page_title="Report",
@@ -256,7 +252,6 @@ STAGES = {
             needs_tests=True,
             dvc_file=paths.TABLES_DVC_YAML,
             uses_device=True,
-            machine_in_key=True,
             has_checkpoints=True,
             trains_generator=True,
         ),
@@ -271,7 +266,6 @@ STAGES = {
             needs_tests=True,
             dvc_file=paths.TABLES_DVC_YAML,
             uses_device=True,
-            machine_in_key=True,
             has_clip_subjobs=True,
             files=PAGE,
             page_title="Comparison with other methods",

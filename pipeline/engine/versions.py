@@ -2,15 +2,19 @@
 
 from collections.abc import Iterable
 
-from pipeline.engine.cache.older_clips import is_not_migrated
+from pipeline import paths
+from pipeline.engine.cache import stage_outputs
+from pipeline.engine.cache.keys import FORMULA
+from pipeline.engine.cache.records import RunRecord, locked_versions
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
+from pipeline.io.store import Store
 from pipeline.params.file import Params
 from pipeline.preprocessing.backends import raised_versions
 
 
 def installed() -> dict[str, int]:
-    return {name: stage.version for name, stage in STAGES.items()} | raised_versions()
+    return {"cache_keys": FORMULA} | {name: stage.version for name, stage in STAGES.items()} | raised_versions()
 
 
 def raised(all_params: Params) -> list[str]:
@@ -18,6 +22,19 @@ def raised(all_params: Params) -> list[str]:
     return [name for name, version in installed().items() if all_params.version(name, version, unlisted=1) < version]
 
 
+def is_of_earlier_release(dataset: str, all_params: Params) -> bool:
+    """Returns whether the dataset has clips with keys of an earlier formula, which `update` has not adopted."""
+    stage = STAGES["clips"]
+    last = None if paths.adopted_keys(dataset).is_file() else RunRecord.last(stage, dataset, Store(paths.store()))
+    if not last:
+        return False
+    locked = stage_outputs.lock_entry(stage, dataset)  # another project may have written the record
+    versions = locked_versions(locked, stage.name, dataset) if locked else last.versions
+    return "cache_keys" not in versions and last.recompute == all_params.entry(dataset).recompute.get(stage.name, 0)
+
+
 def require_updated(all_params: Params, datasets: Iterable[str] = ()) -> None:
-    if raised(all_params) or any(is_not_migrated(dataset, all_params) for dataset in datasets):
-        raise InputError("this project is of an earlier release: run `vid2vid update`, which keeps its results")
+    earlier = [dataset for dataset in datasets if is_of_earlier_release(dataset, all_params)]
+    if raised(all_params) or all_params.names_removed_settings or earlier:
+        pull = "`dvc pull` and " * any(not paths.manifest(paths.stage(name, "clips")).is_file() for name in earlier)
+        raise InputError(f"this project is of an earlier release: run {pull}`vid2vid update`, which keeps its results")

@@ -325,9 +325,7 @@ def _stored_settings(dataset: str, entry: params.Entry) -> params.Entry:
             if is_extra:
                 extra_maps[stage] = params.ExtraMap(**{"meaning": now.meaning} | section)
             else:
-                fields = type(now).model_fields  # a file does not record the settings that have their default
-                defaults = {name: field.default for name, field in fields.items() if not field.is_required()}
-                stored[stage] = now.model_copy(update=defaults | section)
+                stored[stage] = type(now).model_construct(**section)  # this drops the settings that no longer exist
     return entry.model_copy(update=stored)
 
 

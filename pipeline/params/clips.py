@@ -138,12 +138,8 @@ class Clips(Section):
     It is rounded up to whole sequences. `left_out.csv` lists them. 0 = any of them stops the stage."""
     filters: Annotated[Filters, MayBeEmpty] = Filters()
     """Drop clips before their maps are extracted. A changed limit cuts no video again."""
-    keep_older: bool = False
-    """Keep the clips that a release before 0.18 has cut, and all results made from them. `vid2vid update` sets it, and
-    `vid2vid run --recompute clips` removes it."""
 
-    not_in_key = frozenset({"max_left_out", "filters", "keep_older"})
-    retired = frozenset({"statistics"})
+    not_in_key = frozenset({"max_left_out", "filters"})
 
     def video_format_of(self, split: str) -> int | None:
         """Returns the format in which the clips of this split are stored as video, or None if they are lossless."""

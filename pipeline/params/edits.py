@@ -126,8 +126,6 @@ class Edit(Section):
     """What is done with each object, such as `horse: remove`. Its masks are in data/NAME.things/THING/."""
     places: list[PaintLimit] = []  # noqa: RUF012
 
-    retired = frozenset({"natural_order", "accurate_colours", "ignore_flashes"})
-
     @model_validator(mode="before")
     @classmethod
     def _pairs_are_looks(cls, values: Any) -> Any:

@@ -11,8 +11,8 @@ from pydantic import ValidationError
 
 from pipeline import params, paths
 from pipeline.errors import InputError, did_you_mean, short_repr
-from pipeline.params import yaml_file
-from pipeline.params.changed_defaults import with_old_source, with_smooth_maps
+from pipeline.params import earlier, yaml_file
+from pipeline.params.earlier import with_smooth_maps
 from pipeline.params.entry_checks import find_problems
 from pipeline.params.entry_defaults import completed
 from pipeline.runtime import machine_variables
@@ -47,6 +47,10 @@ class Params:
     @property
     def has_versions(self) -> bool:
         return bool(self._values.get("versions"))
+
+    @property
+    def names_removed_settings(self) -> bool:
+        return any(map(earlier.removed, (self._values, *self._group("datasets").values())))
 
     def version(self, stage: str, installed: int, *, unlisted: int | None = None) -> int:
         """Returns the version of a stage or backend that this project uses.
@@ -116,7 +120,7 @@ class Params:
     def default_section[T: params.Section](self, cls: type[T]) -> T:
         """Returns a section with the default settings at the top of the file."""
         name = params.section_name(cls)
-        return _validate(cls, self._values.get(name), f"{self._path}: {name}")
+        return _validate(cls, earlier.without_removed(self._values).get(name), f"{self._path}: {name}")
 
     def as_written(self, section: str, dataset: str) -> tuple[Any, Any]:
         """Returns the defaults of a section, and what the entry of a dataset changes."""
@@ -184,7 +188,9 @@ class Params:
         except ValidationError as error:
             errors = error.errors()
             try:
-                entry = params.Entry.model_validate(merge(shared, completed(name, _without(own, errors), self._values)))
+                entry = params.Entry.model_validate(
+                    self._with_changed_defaults(merge(shared, completed(name, _without(own, errors), self._values)))
+                )
             except ValidationError:
                 return None, [format_error(where, problem) for problem in errors]
         problems = [format_error(where, problem) for problem in errors]
@@ -199,9 +205,11 @@ class Params:
     def _with_changed_defaults(self, values: dict[str, Any]) -> dict[str, Any]:
         """Until `vid2vid update`, an entry means what it has meant before."""
         versions = self._values.get("versions")
-        if isinstance(versions, dict) and versions.get("clips") == 1:
-            return merge(values, {"clips": {"keep_older": True}}) | {"source": with_old_source(values.get("source"))}
-        if "extra_maps" not in values or (isinstance(values["clips"], dict) and values["clips"].get("keep_older")):
+        if isinstance(versions, dict) and "cache_keys" not in versions:
+            is_before_0_18 = versions.get("clips") == 1 or earlier.get(values, "clips.keep_older") is True
+            return earlier.in_todays_terms(values, is_before_0_18=is_before_0_18)
+        values = earlier.without_removed(values)
+        if "extra_maps" not in values:
             return values
         return values | {"extra_maps": with_smooth_maps(values["extra_maps"])}
 

@@ -51,10 +51,6 @@ class OwnFiles(Section):
     test_groups: list[str] = []  # noqa: RUF012
     """Groups that are never trained on. Their sequences are for testing, also those that you add later."""
 
-    retired = frozenset(
-        {"reading", "accurate_colours", "ignore_flashes", "caption_tables", "restore_bars", "same_person"}
-    )
-
     @model_validator(mode="after")
     def _maps_have_footage(self) -> OwnFiles:
         if self.maps and not self.footage:

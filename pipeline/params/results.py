@@ -59,8 +59,6 @@ class Evaluate(Section):
     metrics: Annotated[list[str], AfterValidator(checked_metrics)] = Field(default=[])
     """Further scores, such as [ssim, lpips, fvd]: see docs/reference/scores.md."""
 
-    retired = frozenset({"pck_backend"})
-
     def asked_metrics(self) -> list[Metric]:
         return [BY_KEY[key] for key in self.metrics]
 

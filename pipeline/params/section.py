@@ -20,8 +20,6 @@ Rate = Annotated[float, Field(ge=0.01, le=1000)]
 Size = Annotated[list[Pixels], Field(min_length=2, max_length=2)]
 """Width and height in pixels."""
 
-MOST_THREADS = 1024
-
 
 def _ascending(values: list[float]) -> list[float]:
     if sorted(values) != values:
@@ -44,16 +42,6 @@ class Section(BaseModel):
     not_in_key: ClassVar[frozenset[str]] = frozenset()
     """Fields that do not change the result. They are not part of its key in the store."""
 
-    retired: ClassVar[frozenset[str]] = frozenset()
-    """Former settings, which stored projects and models still name. They are ignored."""
-
-    @model_validator(mode="before")
-    @classmethod
-    def _without_retired(cls, values: Any) -> Any:
-        if cls.retired and isinstance(values, dict):
-            return {name: value for name, value in values.items() if name not in cls.retired}
-        return values
-
     @model_validator(mode="after")
     def _has_no_misread_text(self) -> Section:
         for name, value in vars(self).items():
@@ -64,11 +52,7 @@ class Section(BaseModel):
         return self
 
     def key_fields(self) -> dict[str, Any]:
-        """Returns the values that are part of a result's key, also those of nested sections.
-
-        A setting that a release adds has a default in its class: the value with which results stay as they were.
-        It is left out.
-        """
+        """Returns the values that count in a result's key: those that differ from their defaults."""
         names = set(type(self).model_fields) - self.not_in_key
         nested = {name: section.key_fields() for name in names if isinstance(section := getattr(self, name), Section)}
         return {
@@ -79,7 +63,7 @@ class Section(BaseModel):
 
 class Machine(Section):
     device: Literal["cpu", "cuda"] = "cpu"
-    threads: Annotated[int, Field(gt=0, le=MOST_THREADS)] = 2
+    threads: Annotated[int, Field(gt=0, le=1024)] = 2
     """CPU threads of stages that process the whole dataset at once, such as training, and for tracking objects.
     Other stages use one thread per worker."""
     devices: Many = 1

@@ -98,7 +98,7 @@ class Checkpoints(Section):
 class Train(PhaseSettings):
     """Settings of the last phase, and those that all phases share."""
 
-    not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every", "checkpointing"})
+    not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every", "checkpointing", "compile"})
 
     generator: Generator = Generator()
     refiner: RefinerTraining | None = None
@@ -287,7 +287,7 @@ class Train(PhaseSettings):
 
     def key_fields(self) -> dict[str, Any]:
         """Returns the values that count in the cache key, without settings that have no effect."""
-        fields = super().key_fields() | {"compile": False}  # it changes results only by rounding
+        fields = super().key_fields()
         if not self.initial_weights:
             fields.pop("initial_channels", None)
         if not self.ema_decay:

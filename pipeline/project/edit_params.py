@@ -77,6 +77,11 @@ def parsed(content: CommentedMap) -> Params:
     return parse(_dump(content), paths.PARAMS)
 
 
+def read() -> CommentedMap:
+    """Returns the content of the file, with its comments."""
+    return _load(yaml_file.text(paths.PARAMS))
+
+
 def put(
     content: CommentedMap,
     place: list[str],

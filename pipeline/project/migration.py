@@ -1,4 +1,4 @@
-"""Brings the params.yaml of a release before 0.18 to today's defaults, without changing what stored results mean."""
+"""Brings the params.yaml of an earlier release to today's settings, without changing what stored results mean."""
 
 from collections.abc import Iterator
 from functools import reduce
@@ -8,93 +8,85 @@ from typing import Any
 from ruamel.yaml.comments import CommentedMap
 
 from pipeline import params, paths
-from pipeline.engine.cache import stage_outputs
+from pipeline.engine.cache import records, stage_outputs
 from pipeline.engine.stages import STAGES
-from pipeline.params import yaml_file
-from pipeline.params.changed_defaults import FAULTS, RECIPE, old_source_values, with_old_source
+from pipeline.params import earlier, yaml_file
+from pipeline.params.earlier import ABSENT, BEFORE_0_18, BEFORE_0_19, RECIPE, get
 from pipeline.params.file import GROUPS, merge
 from pipeline.project import edit_params
 
-COMMENT = "only for results from before 0.18"
-"""Stands after each line that goes when the clips are cut again."""
-ABSENT = object()
+MARK = "only for results from"
+COMMENT = f"{MARK} an earlier release"
+"""Stands after each line that `--recompute clips` removes."""
 
 
-def migrate(content: CommentedMap, older: list[str], *, with_top: bool) -> None:
-    """Writes old values into the entries, and removes retired settings. `older`: the datasets with older results.
+def migrate(content: CommentedMap, with_results: list[str]) -> None:
+    """Removes the settings that no longer exist, and writes old defaults into the entries that rely on them.
 
-    `with_top`: also correct the defaults at the top. In a clone, git has done that, and dvc.lock has the old ones.
+    `with_results`: the datasets with results of an earlier release.
     """
-    before = {name: _get(content, name) for name in FAULTS | RECIPE}
-    if with_top:
-        released = yaml_file.read(paths.release("params.yaml"))
-        for name, old in (FAULTS | RECIPE).items():
-            if before[name] in (ABSENT, old):
-                edit_params.put(content, name.split("."), _get(released, name))
+    versions = content.get("versions")
+    is_earlier_file = bool(versions) and "cache_keys" not in versions
+    top_before = {name: _plain(content.get(name) or {}) for name in params.SHARED_SECTIONS}
+    changed = BEFORE_0_19 | (BEFORE_0_18 if get(versions, "clips") == 1 else {})
+    for name, old in changed.items() if is_earlier_file else ():
+        if (new := get(yaml_file.read(paths.release("params.yaml")), name)) is not ABSENT and get(content, name) in (
+            old,
+            ABSENT,
+        ):
+            edit_params.put(content, name.split("."), new)
     entries = {(group, name): entry for group in GROUPS for name, entry in (content.get(group) or {}).items()}
     for (group, dataset), entry in entries.items():
-        place, has_results = [group, dataset], group == "datasets" and dataset in older
-        if not isinstance(entry, dict) or not (with_top or has_results):
-            continue
-        for name, old in (RECIPE | (FAULTS if has_results else {})).items():
-            was = before[name] if with_top else _locked_default(name, dataset)
-            was = old if was is ABSENT else was
-            if _get(entry, name) is ABSENT and was != _get(content, name) and _counts(name, entry, content):
-                edit_params.put(content, [*place, *name.split(".")], was, comment=COMMENT if name in FAULTS else "")
-        if has_results:
-            edit_params.put(content, [*place, "clips", "keep_older"], True, comment=COMMENT)
-            for inner, old in [*old_source_values(entry.get("source"))]:
-                comment = COMMENT if inner[0] not in ("carry", "things") else ""
-                edit_params.put(content, [*place, "source", *inner], old, comment=comment)
+        has_results = group == "datasets" and dataset in with_results
+        if isinstance(entry, dict) and (is_earlier_file or (has_results and not versions)):
+            top = top_before if versions else _locked_top(dataset, top_before)  # in a clone, git has changed it
+            is_before_0_18 = has_results and records.is_before_0_18(dataset)
+            for place, old in [*_changed_values(entry, top, content, is_before_0_18=is_before_0_18)]:
+                is_choice = ".".join(place) in RECIPE or place[1] in ("carry", "things")
+                if has_results or is_choice:
+                    edit_params.put(content, [group, dataset, *place], old, comment="" if is_choice else COMMENT)
     for entry in (content, *entries.values()):
-        for section, name in [*_retired(entry)]:
+        for section, name in earlier.removed(entry):
             edit_params.remove(section, name)
 
 
-def _counts(name: str, entry: dict[str, Any], top: dict[str, Any]) -> bool:
-    """Returns whether the entry has the map that a setting is about, if it is about one."""
-    section = name.partition(".")[0].removesuffix("_model")
-    return section not in params.MAPS or bool(merge(top.get(section), entry.get(section) or {}).get("backend"))
+def _changed_values(
+    entry: dict[str, Any], top_before: dict[str, Any], top: dict[str, Any], *, is_before_0_18: bool
+) -> Iterator[tuple[list[str], Any]]:
+    """Yields the place and the old value of each setting that the entry leaves to a default which is another now."""
+    before = merge(top_before, _plain(entry))
+    old = {".".join(place): value for place, value in earlier.old_values(before, is_before_0_18=is_before_0_18)}
+    inherited = {name: get(before, name) for name in BEFORE_0_18 | BEFORE_0_19 if get(entry, name) is ABSENT}
+    for name, value in (inherited | old).items():
+        section = name.partition(".")[0].removesuffix("_model")
+        is_used = section not in params.MAPS or get(before, f"{section}.backend") is not None
+        if is_used and value is not ABSENT and value != get(top, name):
+            yield name.split(".", 2 if name.startswith("source.") else -1), value
 
 
-def _locked_default(name: str, dataset: str) -> Any:
-    stage = next(stage for stage in STAGES.values() if name.partition(".")[0] in stage.section_names())
-    return _get(stage_outputs.lock_entry(stage, dataset).get("params", {}).get(str(paths.PARAMS)), name)
+def _locked_top(dataset: str, present: dict[str, Any]) -> dict[str, Any]:
+    top = dict(present)
+    for stage in reversed(STAGES.values()):
+        locked = stage_outputs.lock_entry(stage, dataset).get("params", {}).get(str(paths.PARAMS), {})
+        top |= {name: locked[name] for name in top.keys() & locked}
+    return top
 
 
-def _get(values: Any, name: str) -> Any:
-    for key in name.split("."):
-        values = values.get(key, ABSENT) if isinstance(values, dict) else ABSENT
-    return values
+def _plain(values: Any) -> Any:
+    return {name: _plain(value) for name, value in values.items()} if isinstance(values, dict) else values
 
 
-def _retired(entry: Any) -> Iterator[tuple[Any, str]]:
-    names = {name: section.retired for name, section in params.SECTIONS.items()}
-    for section, retired in (names | {"source": params.OwnFiles.retired | params.Edit.retired}).items():
-        if isinstance(values := _get(entry, section), dict):
-            yield from ((values, name) for name in values if name in retired)
+def old_defaults(mapping: CommentedMap) -> Iterator[list[str]]:
+    """Yields the place of each line with COMMENT."""
+    for name, value in mapping.items():
+        if isinstance(value, CommentedMap):
+            yield from ([name, *place] for place in old_defaults(value))
+        elif MARK in str(mapping.ca.items.get(name)):
+            yield [name]
 
 
 def drop_old_values(content: CommentedMap, place: list[str]) -> None:
     """Removes the lines with COMMENT from the entry at this place, but not from others that share its sections."""
-    for name, value in [*reduce(getitem, place, content).items()]:
-        if isinstance(value, CommentedMap):
-            drop_old_values(content, [*place, name])
-        elif name == "keep_older" or COMMENT in str(reduce(getitem, place, content).ca.items.get(name)):
-            edit_params.put(content, [*place, name], value)  # this copies what is shared
-            edit_params.remove(reduce(getitem, place, content), name)
-
-
-def entry_of_model(settings: dict[str, Any], release: str) -> dict[str, Any]:
-    """Returns the settings in the record of a model as an entry. That of an earlier release may lack later settings."""
-    if [int(number) for number in release.split(".")[:2]] >= [0, 18]:
-        return settings
-    for name, old in (FAULTS | RECIPE).items():
-        *parents, last = name.split(".")
-        if isinstance(section := _get(settings, ".".join(parents)), dict):
-            section.setdefault(last, old)
-    settings["clips"]["keep_older"] = True
-    settings["source"] = with_old_source(settings["source"])
-    for section, name in [*_retired(settings)]:
-        del section[name]
-    return settings
+    for *parents, name in [[*place, *inner] for inner in old_defaults(reduce(getitem, place, content))]:
+        edit_params.put(content, [*parents, name], None)  # this copies what is shared
+        edit_params.remove(reduce(getitem, parents, content), name)

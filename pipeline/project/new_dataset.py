@@ -15,7 +15,7 @@ from pipeline.engine.checkpoints.model_records import footage_hash
 from pipeline.engine.replacements import replacement_for
 from pipeline.errors import InputError, format_names, short_repr
 from pipeline.inference import provenance
-from pipeline.params import yaml_file
+from pipeline.params import earlier, yaml_file
 from pipeline.params.file import Params, check_name, load
 from pipeline.params.model_types import has_ability
 from pipeline.params.sources import raw_path
@@ -240,7 +240,10 @@ def add_from_model(name: str, path: Path | None, model: Path) -> None:
     settings["segmentation"].setdefault("weights_from", name)
     if not settings["train"]["start_from_nothing"]:
         settings["synthesize"] = {"first_frame": "given"}
-    add(name, migration.entry_of_model(settings, record.get("versions", {}).get("vid2vid", "0.9")), is_copy=True)
+    release = [int(number) for number in record.get("versions", {}).get("vid2vid", "0.9").split(".")[:2]]
+    if release < [0, 19]:
+        settings = earlier.in_todays_terms(settings, is_before_0_18=release < [0, 18])
+    add(name, settings, is_copy=True)
     notice(f"{model} was trained with {provenance.summary(record)['versions']}")
     _warn_of_differences(name, path, model, record)
 

@@ -13,7 +13,6 @@ from ruamel.yaml import YAML
 
 from pipeline import params, paths
 from pipeline.engine.cache import file_hashes
-from pipeline.engine.cache.keys import machine_in_key
 from pipeline.engine.declaration import ALL_MAPS, Need, Stage
 from pipeline.engine.stages import SCAN, STAGES
 from pipeline.errors import InputError
@@ -159,10 +158,6 @@ def _owner(stage: str) -> str:
 
 def _settings(stage: Stage) -> list[str]:
     """Returns the sections of params.yaml that a stage depends on."""
-    machine = []
-    backend_modules = [module for module in backends.built_in_modules().values() if module.split(".")[-2] == stage.name]
-    if machine_in_key(stage, backend_modules):
-        machine = ["machine.device", "machine.threads"] if stage.per == "dataset" else ["machine.device"]
     # `segmentation` says whether the model is needed.
     sections = [*stage.section_names(), *(["segmentation"] if stage.is_shared else [])]
     if Need.MODELS in stage.needs:  # its output cannot be a dependency
@@ -176,12 +171,12 @@ def _settings(stage: Stage) -> list[str]:
         # An entry need not have the optional sections, and DVC refuses a missing one. They are among the hashes.
         before_training = params.SECTION_NAMES[: params.SECTION_NAMES.index("train")]
         sections = [name for name in before_training if name not in params.OPTIONAL_SECTIONS]
-    return [*machine, *defaults, *(f"datasets.{DATASET}.{name}" for name in sections)]
+    return [*defaults, *(f"datasets.{DATASET}.{name}" for name in sections)]
 
 
 def _versions(stage: Stage) -> list[str]:
     backend_names = [name for name in backends.raised_versions() if name.startswith(f"{stage.name}_")]
-    return [f"versions.{name}" for name in (stage.name, *backend_names)]
+    return [f"versions.{name}" for name in ("cache_keys", stage.name, *backend_names)]
 
 
 def _hashes(stage: Stage, in_checkout: bool) -> dict[str, list[str]]:

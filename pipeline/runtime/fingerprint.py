@@ -8,7 +8,7 @@ Comments, docstrings and formatting do not matter. Nor does a module that declar
 
 import csv
 import json
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from dataclasses import asdict, dataclass
 from functools import cache
@@ -47,14 +47,14 @@ COMPUTING |= {"sklearn": "scikit-learn"}
 """Import name -> package, for all libraries whose version can change a result."""
 
 
-def reached_modules(*roots: str) -> list[str]:
+def reached_modules(*roots: str, skipped: Collection[str] = ()) -> list[str]:
     """Returns all modules of this project that `roots` import directly or indirectly, also inside functions.
 
     Modules that are imported by name, such as backends, must be among `roots`.
     """
 
     def own_imports(module: str) -> list[str]:
-        return [name for name in _summary(module).imports if name.split(".")[0] in OWN_PACKAGES]
+        return [name for name in _summary(module).imports if name.split(".")[0] in OWN_PACKAGES and name not in skipped]
 
     return sorted(reachable(roots, own_imports))
 

@@ -9,7 +9,7 @@ import sys
 import traceback
 from annotationlib import Format
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import chdir, contextmanager, suppress
+from contextlib import chdir, contextmanager
 from contextvars import ContextVar
 from functools import cache, partial
 from pathlib import Path
@@ -59,15 +59,8 @@ def hashes(files: Mapping[str, Path]) -> dict[str, str]:
 
 
 def tracked_imports(file: Path) -> dict[str, Path]:
-    """Returns the user's files that a loss or backend imports, by their paths. They count in cache keys.
-
-    Before 0.18, they did not. So there are none while all files are as `vid2vid update` has found them.
-    """
-    imports = {path.as_posix(): path for path in find_imports(file)}
-    with suppress(FileNotFoundError):
-        if imports and sha256_with(file, imports.values()) in paths.OLDER_IMPORTS.read_text().split():
-            return {}
-    return imports
+    """Returns the user's files that a loss or backend imports, by their paths. They count in cache keys."""
+    return {path.as_posix(): path for path in find_imports(file)}
 
 
 def sha256_with(file: Path, imports: Iterable[Path]) -> str:

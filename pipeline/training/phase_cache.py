@@ -8,7 +8,6 @@ A phase keeps its newest state, and the one at which its learning rate begins to
 """
 
 import json
-import re
 import shutil
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
@@ -61,6 +60,17 @@ class CachedState:
         return int(self.folder.name)
 
 
+def shared_settings(p: params.Train, key_fields: Settings) -> Settings:
+    """Returns those of the `key_fields` of `p` that all phases depend on."""
+    phase_fields = {*PhaseSettings.model_fields, "earlier_phases"}
+    shared = {name: value for name, value in key_fields.items() if name not in NOT_COMPARED | phase_fields}
+    if p.refiner:  # its other settings are those of its own phases
+        shared["refiner"] = {"coarse_side": p.refiner.coarse_side}
+    if p.validation.every:  # it uses the window of the last phase in all phases
+        shared["window_frames"] = p.window_frames
+    return dict(json.loads(json.dumps(_flatten({"train": shared}))))
+
+
 class PhaseCache:
     """The saved states of all trainings on the same clips, as seen by the training with the settings `p`."""
 
@@ -68,13 +78,7 @@ class PhaseCache:
         """Opens the cache in `folder`, which is for one set of training clips and one version of the code."""
         self._folder, self._p, self._phases = folder, p, p.phases()
         self._ends = list(accumulate(phase.steps for phase in self._phases))
-        phase_fields = {*PhaseSettings.model_fields, "earlier_phases"}
-        shared = {name: value for name, value in p.key_fields().items() if name not in NOT_COMPARED | phase_fields}
-        if p.refiner:  # its other settings are those of its own phases
-            shared["refiner"] = {"coarse_side": p.refiner.coarse_side}
-        if p.validation.every:  # it uses the window of the last phase in all phases
-            shared["window_frames"] = p.window_frames
-        self._shared: Settings = json.loads(json.dumps(_flatten({"train": shared})))
+        self._shared = shared_settings(p, p.key_fields())
         self._machine = _flatten(machine, MACHINE)
 
     def phase_folder(self, phase: int) -> Path:
@@ -82,7 +86,7 @@ class PhaseCache:
         return self._folder / key_of({"settings": self._phase_settings(phase)})[:16]
 
     def _phase_settings(self, phase: int) -> list[Settings]:
-        return [self._shared | self._machine, *map(_settings_of_phase, self._phases[:phase])]
+        return [self._shared | self._machine, *(one.model_dump() for one in self._phases[:phase])]
 
     def keep(self, work: Path, step: int) -> None:
         """Adds the state that has just been saved, and removes those of its phase that are no longer needed."""
@@ -130,11 +134,9 @@ class PhaseCache:
         for file in sorted(self._folder.glob(f"*/{SETTINGS}")):
             first, *others = json.loads(file.read_text())
             machine = {name: value for name, value in first.items() if name.startswith(MACHINE)}
-            # Releases before 0.9 have also written some of NOT_COMPARED.
-            shared = {name: first[name] for name in first.keys() - machine if name.split(".")[1] not in NOT_COMPARED}
-            shared = _without_unused_losses(shared) | {"train.compile": False}
+            shared = {name: first[name] for name in first.keys() - machine}
             with suppress(ValidationError):  # a newer release may share the store
-                phases = [_read_phase(values) for values in others]
+                phases = [(RefinerPhase if "crops" in one else params.Phase).model_validate(one) for one in others]
                 same = same_steps(phases, self._phases) if shared == self._shared else 0
                 for folder in _state_folders(file.parent):
                     yield CachedState(folder, shared, machine, phases, same)
@@ -162,10 +164,10 @@ class PhaseCache:
 
     def _describe_changes(self, state: CachedState) -> list[str]:
         phase, is_shared = self._first_changed_phase(state), state.shared != self._shared
-        new = self._shared if is_shared else _settings_of_phase(self._phases[phase])
-        old = state.shared if is_shared else _settings_of_phase(state.phases[phase])
+        new = self._shared if is_shared else self._phases[phase].model_dump()
+        old = state.shared if is_shared else state.phases[phase].model_dump()
         last = len(self._p.earlier_phases) if self._p.generator_steps else 0
-        inherited = {} if is_shared or phase >= last else self._phases[last].key_fields()
+        inherited = {} if is_shared or phase >= last else self._phases[last].model_dump()
         changes = []
         for name in sorted(name for name in new | old if new.get(name) != old.get(name)):
             now, before = (json.dumps(settings[name]) if name in settings else "the default" for settings in (new, old))
@@ -192,10 +194,8 @@ class PhaseCache:
 
 
 def _mark_as_used(phase_folder: Path, work: Path) -> None:
-    """A phase from before release 0.18 gets no mark, so that it is never pruned: its other users are unknown."""
-    if not phase_folder.exists() or any(phase_folder.glob("*.uses")):
-        phase_folder.mkdir(parents=True, exist_ok=True)
-        (phase_folder / f"{work.name}.uses").touch()
+    phase_folder.mkdir(parents=True, exist_ok=True)
+    (phase_folder / f"{work.name}.uses").touch()
 
 
 def prune(phases: Path, is_kept: Callable[[str], bool]) -> int:
@@ -205,26 +205,6 @@ def prune(phases: Path, is_kept: Callable[[str], bool]) -> int:
     for folder in unused:
         shutil.rmtree(folder)
     return len(unused)
-
-
-def _without_unused_losses(settings: Settings) -> Settings:
-    """Removes custom losses with weight 0, which release 0.9 has written."""
-    weights = (name for name in settings if re.fullmatch(r"train\.losses\.\w+\.weight", name))
-    unused = tuple(name.removesuffix("weight") for name in weights if not settings[name])
-    return {name: value for name, value in settings.items() if not name.startswith(unused)}
-
-
-def _settings_of_phase(phase: params.Phase) -> Settings:
-    """A phase of the refiner also lists its default settings, by which `_read_phase` recognizes it."""
-    # Listing the defaults of newer settings would rename the folders of stored phases.
-    defaults = phase.model_dump(exclude={"base_frames", "max_base_clips"}) if isinstance(phase, RefinerPhase) else {}
-    return defaults | phase.key_fields()
-
-
-def _read_phase(settings: Settings) -> params.Phase:
-    """Ignores `input_scale`, which release 0.10 has written, although it changes no step."""
-    values = {name: value for name, value in settings.items() if name != "input_scale"}
-    return (RefinerPhase if "crops" in values else params.Phase).model_validate(values)
 
 
 def saved_step(work: Path) -> int:

@@ -143,7 +143,7 @@ def open_copy(stored: Stored, *, updated: bool = True) -> Params:
     if updated and stored.release not in _updated_files:
         with TemporaryDirectory() as folder, chdir(shutil.copytree(stored.folder, Path(folder, "project"))):
             with patch.dict(os.environ, V2V_STORE=f"{folder}/store"):
-                update.update_files(load(paths.PARAMS))
+                update.migrate()
             files = filter(Path.is_file, (paths.PARAMS, paths.DVC_YAML, paths.TABLES_DVC_YAML))
             _updated_files[stored.release] = {file: file.read_bytes() for file in files}
     for file, content in _updated_files[stored.release].items() if updated else ():

@@ -13,6 +13,7 @@ from typing import Any
 from ruamel.yaml import YAML
 
 from pipeline import params, paths, weights
+from pipeline.engine.cache.keys import FORMULA
 from pipeline.engine.declaration import Stage
 from pipeline.engine.needed_weights import weight_settings
 from pipeline.engine.stages import STAGES
@@ -59,9 +60,14 @@ def write(dataset: str, entry: params.Entry) -> None:
             new.write_text(text.getvalue(), encoding="utf-8")
 
 
-def _section(stage: Stage, entry: params.Entry, known: dict[str, Any]) -> dict[str, Any]:
+def hashes_of(stage: Stage, entry: params.Entry) -> dict[str, str | None]:
+    """Returns the sha256 of each file that the settings of a stage name. None if it is missing here."""
     files = {name: file for section in stage.section_names() for name, file in named_files(entry, section)}
-    current = {name: _sha256(file) if folders.exists(file) else known.get(name) for name, file in files.items()}
+    return {name: _sha256(file) if folders.exists(file) else None for name, file in files.items()}
+
+
+def _section(stage: Stage, entry: params.Entry, known: dict[str, Any]) -> dict[str, Any]:
+    current = {name: sha256 or known.get(name) for name, sha256 in hashes_of(stage, entry).items()}
     # those with a name in weights.csv are checked against it
     section = {name: sha256 for name, sha256 in current.items() if sha256 and name not in weights.table()}
     if entry.recompute.get(stage.name):
@@ -78,7 +84,9 @@ def has_same_files(old: dict[str, Any], new: dict[str, Any], stage: str) -> bool
 
 
 def _installed_versions() -> dict[str, dict[str, int]]:
-    versions = {name: {"format": paths.VERSION, "stage": stage.version} for name, stage in STAGES.items()}
+    versions = {
+        name: {"format": paths.VERSION, "cache_keys": FORMULA, "stage": stage.version} for name, stage in STAGES.items()
+    }
     for backend, version in raised_versions().items():
         stage = next(name for name in STAGES if backend.startswith(f"{name}_"))
         versions[stage][backend] = version

@@ -2,41 +2,30 @@
 
 These are its inputs, settings and weights, and the version of the stage, which rises when a release changes results.
 A backend adds its own version, or the content of its file if it is the user's. Edited code adds its hash.
-
-A stage or backend can declare that the device and the thread count enter its key. Both are machine settings, so a
-result that was computed with other values is still reused, and an unfinished training run resumes. A result from
-`dvc pull` has only its key, not these values, so `_keys_on_any_machine` lists all keys that it can have.
+The device and the number of threads are recorded beside a result, but do not count in its key.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable
 from functools import cached_property
-from itertools import product
 from math import inf
-from typing import Any, NamedTuple
+from typing import Any
 
 from pipeline import applications, params, paths, weights
 from pipeline.engine import needed_weights
-from pipeline.engine.cache import stage_outputs
-from pipeline.engine.cache.first_versions import version_in_key
+from pipeline.engine.cache import adopted, stage_outputs
 from pipeline.engine.declaration import Need, Stage
 from pipeline.engine.job_interface import Inputs
 from pipeline.io.store import Store
 from pipeline.params.file import Params
 from pipeline.params.metrics import METRICS
-from pipeline.params.model_types import Application
-from pipeline.params.section import MOST_THREADS
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import sources
 from pipeline.runtime import fingerprint, source_code
-from pipeline.runtime.hashing import key_of, keys_with
+from pipeline.runtime.hashing import key_of
 from pipeline.runtime.progress import notice
 
-DEVICES = ("cpu", "cuda")
-
-
-class CodeVersion(NamedTuple):
-    stage: int
-    backend: int
+FORMULA = 2
+"""The version of this formula. `vid2vid update` adopts the results of earlier ones: see adopted.py."""
 
 
 class StageKeys:
@@ -53,14 +42,16 @@ class StageKeys:
         chosen = _chosen_modules(stage, entry, self.sections)
         self.backend = next(iter(chosen), "")
         """The name of the backend, or of the source."""
-        self.versions = _versions(stage, entry.application, chosen)
-        """From the first to the installed one."""
+        self.versions = {"cache_keys": FORMULA, "stage": stage.version}
+        for name, module in chosen.items():
+            if (version := source_code.read_constant(module, "VERSION", 1)) > 1:
+                self.versions[f"{stage.name}_{name}"] = version
 
         network = applications.needs(entry.application, entry.source).networks.get(stage.name)
         roots = [*root_modules(stage, entry.application), *chosen.values()]
         if network:
             roots.append(network)
-        modules = fingerprint.reached_modules(*roots)
+        modules = fingerprint.reached_modules(*roots, skipped=stage.unused_modules)
         self.code = {module: fingerprint.module_hash(module) for module in modules}
         self.libraries = fingerprint.library_versions(modules)
         sections = self.sections.values()
@@ -70,20 +61,18 @@ class StageKeys:
             self.libraries |= fingerprint.versions_of(["cv2", "torch"])
 
         self.device = _faster_device(stage.name, machine, chosen.values())
-        self._uses_threads = stage.per == "dataset" or bool(network)
-        self.threads = machine.threads if self._uses_threads else 1
+        self.threads = machine.threads if stage.per == "dataset" or network else 1
         edited = fingerprint.edited_modules(modules)
         self.shared: dict[str, Any] = {
             "format": paths.VERSION,
             "stage": stage.name,
+            "versions": self.versions,
             "parameters": {name: section.key_fields() for name, section in self.sections.items()},
             "weights": {setting: weights.sha256_of(value) for setting, value in self.weights().items()},
         }
-        """The fields that the keys of all jobs have in common, except the version."""
+        """The fields that the keys of all jobs have in common."""
         if Need.DATASET_NAME in stage.needs:
             self.shared["dataset_name"] = dataset
-        if network or own_file or machine_in_key(stage, chosen.values()):
-            self.shared |= {"device": self.device, "threads": self.threads}
         if edited:
             self.shared["edited"] = edited
         if own_file:
@@ -97,75 +86,33 @@ class StageKeys:
 
     def weights(self) -> dict[str, str]:
         """Returns the settings that name weights, with their values."""
-        named = {params.section_name(type(section)): section.key_fields() for section in self.sections.values()}
+        named = {
+            params.section_name(type(section)): section.model_dump(exclude={"losses"}) | section.key_fields()
+            for section in self.sections.values()
+        }
         return dict(pair for name, values in named.items() for pair in needed_weights.weight_settings(name, values))
 
-    def key_fields(self, inputs: Inputs, version: CodeVersion | None = None) -> dict[str, Any]:
-        """Returns what a key on this machine is a hash of. By default, it has the installed version."""
-        return {**self.shared, **self._version_fields(version or self.versions[-1]), "inputs": inputs}
+    def key_fields(self, inputs: Inputs) -> dict[str, Any]:
+        """Returns what a key is a hash of."""
+        return {**self.shared, "inputs": inputs}
 
     def choose(self, inputs: Inputs) -> str:
-        """Returns the key of a stored result, or else that of a new one.
+        """Returns the key of a job, or that of the result which `vid2vid update` has adopted for it."""
+        key = key_of(self.key_fields(inputs))
+        earlier = self._adopted.get(key)
+        return earlier if earlier and (earlier in self.in_use or self.store.has(earlier, self.stage.files)) else key
 
-        Of several stored results, the one in use stays: later stages have been computed from it.
-        """
-        stored = []
-        for key in self._candidate_keys(inputs):
-            if self.store.has(key, self.stage.files):
-                if key in self.in_use:
-                    return key
-                stored.append(key)
-        return stored[0] if stored else key_of(self.key_fields(inputs))
-
-    def _candidate_keys(self, inputs: Inputs) -> Iterator[str]:
-        """Yields the keys of this machine, and then those of other machines that are in the store."""
-        accepted = [*self._accepted_fields(inputs, self.versions[-1])]
-        yield from map(key_of, accepted)
-        for fields in accepted:
-            yield from (key for key in self._keys_on_any_machine(fields) if key in self._stored)
-
-    def version_in_use(self, inputs: Inputs) -> CodeVersion | None:
-        """Returns the version that has made the output, if it was made from these inputs and the present settings."""
-        for version in reversed(self.versions):
-            if not self.in_use.isdisjoint(self._accepted_keys(inputs, version)):
-                return version
-        return None
-
-    def _accepted_fields(self, inputs: Inputs, version: CodeVersion) -> Iterator[dict[str, Any]]:
-        """Yields the fields under which a result may be stored. The last ones are those of a new result."""
-        yield self.key_fields(inputs, version)
-
-    def _accepted_keys(self, inputs: Inputs, version: CodeVersion) -> Iterator[str]:
-        """Yields all keys that the result may have, beginning with that of a new one."""
-        for fields in reversed([*self._accepted_fields(inputs, version)]):
-            yield key_of(fields)
-            yield from self._keys_on_any_machine(fields)
-
-    def _version_fields(self, version: CodeVersion) -> dict[str, Any]:
-        backend = {"backend_version": version.backend} if version.backend > 1 else {}
-        return version_in_key(self.stage.name, self.backend, version.stage) | backend
-
-    def _keys_on_any_machine(self, fields: dict[str, Any]) -> Iterator[str]:
-        """Yields the key for each device and thread count, or nothing if these are not among the fields."""
-        if "device" not in fields:
-            return
-        threads = range(1, MOST_THREADS + 1) if self._uses_threads else [1]
-        for device in DEVICES:
-            yield from keys_with({**fields, "device": device}, "threads", threads)
+    def is_current(self, inputs: Inputs) -> bool:
+        """Returns whether the output was made from these inputs and the present settings."""
+        return self.choose(inputs) in self.in_use
 
     @cached_property
-    def _stored(self) -> set[str]:
-        return set(self.store.keys())
+    def _adopted(self) -> dict[str, str]:
+        return adopted.usable_by(self.dataset)
 
     @cached_property
     def in_use(self) -> set[str]:
         return stage_outputs.keys_in_use(self.stage.name, self.dataset, self.store)
-
-
-def _versions(stage: Stage, application: Application | None, chosen: dict[str, str]) -> list[CodeVersion]:
-    of_stage = {stage.version_for(application, number) for number in range(1, stage.version + 1)}
-    of_backend = next((source_code.read_constant(module, "VERSION", 1) for module in chosen.values()), 1)
-    return [CodeVersion(*pair) for pair in product(sorted(of_stage), range(1, of_backend + 1))]
 
 
 def _faster_device(stage: str, machine: params.Machine, backend_modules: Iterable[str]) -> str:
@@ -177,12 +124,6 @@ def _faster_device(stage: str, machine: params.Machine, backend_modules: Iterabl
         return machine.device
     notice(f"{stage} uses the CPU: its {machine.workers} workers are faster than those that fit on the GPUs")
     return "cpu"
-
-
-def machine_in_key(stage: Stage, backend_modules: Iterable[str]) -> bool:
-    """Returns whether the stage or one of these backends declares that its results depend on the machine."""
-    declared = (source_code.read_constant(module, "MACHINE_IN_KEY", False) for module in backend_modules)
-    return stage.machine_in_key or any(declared)
 
 
 def root_modules(stage: Stage, application: str | None) -> list[str]:

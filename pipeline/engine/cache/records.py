@@ -2,8 +2,10 @@
 
 import json
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
+
+from pydantic import ValidationError
 
 from pipeline import params, paths
 from pipeline.engine.cache import file_hashes, stage_outputs
@@ -13,9 +15,9 @@ from pipeline.engine.job_interface import Inputs
 from pipeline.engine.plan import StagePlan
 from pipeline.engine.sequence_jobs import footage_hash
 from pipeline.engine.stages import STAGES
-from pipeline.io import outputs
+from pipeline.io import dvc_lock, outputs
 from pipeline.io.store import Store
-from pipeline.params.changed_defaults import with_old_source
+from pipeline.params import earlier
 from pipeline.params.file import merge
 from pipeline.runtime.hashing import file_sha256, key_of
 
@@ -35,6 +37,8 @@ class RunRecord:
     edited: dict[str, str] = field(default_factory=dict)
     """The hashes of edited modules."""
     recompute: int = 0
+    versions: dict[str, int] = field(default_factory=dict)
+    """Those of `StageKeys.versions`. One that is missing is 1."""
 
     @classmethod
     def from_plan(cls, plan: StagePlan) -> RunRecord:
@@ -46,23 +50,65 @@ class RunRecord:
             edited |= own.shared.get("edited", {})
             files |= _file_hashes(own)
         inputs = _input_hashes(keys.stage, plan.inputs)
-        return cls(sorted(plan.chosen.values()), settings, inputs, files, edited, keys.shared.get("recompute", 0))
+        return cls(
+            sorted(plan.chosen.values()),
+            settings,
+            inputs,
+            files,
+            edited,
+            keys.shared.get("recompute", 0),
+            keys.versions,
+        )
 
     @classmethod
     def last(cls, stage: Stage, dataset: str, store: Store) -> RunRecord | None:
         """Returns the record of the output, or of the last one if it has been removed. None if the stage never ran.
 
-        Results from `dvc pull` or of release 0.5 and older have no record. dvc.lock has their settings.
+        Results from `dvc pull` have no record. dvc.lock has their settings.
         """
         in_use = sorted(stage_outputs.keys_in_use(stage.name, dataset, store))
+        locked = stage_outputs.lock_entry(stage, dataset)
         with suppress(OSError, ValueError, TypeError):
             record = cls(**json.loads(store.record(stage.name, dataset).read_text()))
-            if record.keys == in_use:
+            if record.keys == in_use and record.versions:
                 return record
-        settings = locked_settings(stage_outputs.lock_entry(stage, dataset), stage.section_names(), dataset)
-        hashes = stage_outputs.lock_entry(stage, dataset).get("params", {}).get(paths.file_hashes(dataset).as_posix())
-        recompute = int((hashes or {}).get(stage.name, {}).get(file_hashes.RECOMPUTE, 0))
-        return cls(in_use, settings, recompute=recompute) if in_use or settings else None
+            if record.keys == in_use:
+                settings = earlier.in_todays_terms(record.settings, is_before_0_18=False)
+                return replace(record, settings=settings, versions=locked_versions(locked, stage.name, dataset))
+        hashes = _locked_hashes(locked, dataset)
+        files = dict(hashes.get(stage.name, {}))
+        recompute = int(files.pop(file_hashes.RECOMPUTE, 0))
+        settings, versions = locked_settings(locked, stage, dataset), locked_versions(locked, stage.name, dataset)
+        record = cls(in_use, settings, None, files, hashes.get(file_hashes.CODE, {}), recompute, versions)
+        return record if in_use or settings else None
+
+    def sections(self, entry: params.Entry) -> dict[str, Any]:
+        """Returns the recorded sections, in the types of the entry. It lacks those that do not fit these."""
+        sections: dict[str, Any] = {}
+        for name, values in self.settings.items():
+            now = getattr(entry, name)
+            if name == "source" and "cache_keys" not in self.versions:
+                unnamed = {*earlier.FOR_NEW_FOOTAGE} - now.model_fields_set
+                values = {setting: value for setting, value in values.items() if setting not in unnamed}
+            with suppress(ValidationError, AttributeError):  # such as a source of another kind
+                if isinstance(now, dict):  # a section for each extra map
+                    sections[name] = {key: params.ExtraMap.model_validate(one) for key, one in values.items()}
+                else:
+                    sections[name] = type(now).model_validate(values)
+        return sections
+
+    def has_same_files_and_code(self, plan: StagePlan) -> bool:
+        now, keys = RunRecord.from_plan(plan), plan.keys
+        alone = file_hashes.hashes_of(keys.stage, keys.entry)  # the hash of a backend in `files` includes its imports
+        named = self.files.keys() & {*now.files, *alone}
+        code = {module for own in (keys, *keys.map_keys.values()) for module in own.code}
+        has_same_code = {module: sha256 for module, sha256 in self.edited.items() if module in code} == now.edited
+        return has_same_code and all(self.files[name] in (now.files.get(name), alone.get(name)) for name in named)
+
+    def has_same_inputs(self, plan: StagePlan) -> bool:
+        if self.inputs is not None:
+            return self.inputs == _input_hashes(plan.keys.stage, plan.inputs)
+        return not dvc_lock.has_other_inputs(stage_outputs.lock_entry(plan.keys.stage, plan.keys.dataset))
 
     def save(self, stage: Stage, dataset: str, store: Store) -> None:
         file, text = store.record(stage.name, dataset), json.dumps(vars(self))
@@ -72,11 +118,22 @@ class RunRecord:
                     new.write_text(text)
 
 
-def locked_settings(lock_entry: dict[str, Any], sections: list[str], dataset: str) -> dict[str, Any]:
-    """Returns the sections with which a stage has last run, according to its entry in dvc.lock."""
+def _locked_hashes(lock_entry: dict[str, Any], dataset: str) -> dict[str, Any]:
+    return dict(lock_entry.get("params", {}).get(paths.file_hashes(dataset).as_posix(), {}))
+
+
+def locked_versions(lock_entry: dict[str, Any], stage: str, dataset: str) -> dict[str, int]:
+    """Returns the versions in dvc.lock, named as in `StageKeys.versions`. A clone has them among the hashes."""
     locked = lock_entry.get("params", {}).get(str(paths.PARAMS), {})
-    own = {name: locked.get(f"datasets.{dataset}.{name}") for name in sections}
-    hashes = lock_entry.get("params", {}).get(paths.file_hashes(dataset).as_posix(), {})
+    versions = {name.removeprefix("versions."): locked[name] for name in locked if name.startswith("versions.")}
+    in_project = {"stage" if name == stage else name: version for name, version in versions.items()}
+    return dict(_locked_hashes(lock_entry, dataset).get(f"{file_hashes.VERSIONS}.{stage}", in_project))
+
+
+def locked_settings(lock_entry: dict[str, Any], stage: Stage, dataset: str) -> dict[str, Any]:
+    """Returns the sections with which a stage has last run, according to its entry in dvc.lock."""
+    locked, hashes = lock_entry.get("params", {}).get(str(paths.PARAMS), {}), _locked_hashes(lock_entry, dataset)
+    own = {name: locked.get(f"datasets.{dataset}.{name}") for name in stage.section_names()}
     own |= {
         name: hashes[name].get(file_hashes.SETTINGS, {})
         for name in params.OPTIONAL_SECTIONS
@@ -84,9 +141,17 @@ def locked_settings(lock_entry: dict[str, Any], sections: list[str], dataset: st
     }
     if whole_entry := locked.get(f"datasets.{dataset}"):  # before 0.17, DVC watched it in place of an optional section
         own = {name: whole_entry.get(name) or {} for name in own}
-    if locked.get("versions.clips") == 1 and own.get("source"):
-        own["source"] = with_old_source(own["source"])
-    return {name: merge(locked.get(name), values) for name, values in own.items() if values is not None}
+    settings = {name: merge(locked.get(name), values) for name, values in own.items() if values is not None}
+    if "cache_keys" in locked_versions(lock_entry, stage.name, dataset):
+        return earlier.without_removed(settings)
+    return earlier.in_todays_terms(settings, is_before_0_18=is_before_0_18(dataset))
+
+
+def is_before_0_18(dataset: str) -> bool:
+    """Returns whether dvc.lock has clips of such a release."""
+    locked = stage_outputs.lock_entry(STAGES["clips"], dataset)
+    own = locked.get("params", {}).get(str(paths.PARAMS), {}).get(f"datasets.{dataset}.clips") or {}
+    return locked_versions(locked, "clips", dataset).get("stage", 1) == 1 or "keep_older" in own
 
 
 def _input_hashes(stage: Stage, inputs: dict[str, Inputs]) -> dict[str, str]:

@@ -5,7 +5,6 @@ from pathlib import Path
 
 from pipeline import paths
 from pipeline.engine import versions
-from pipeline.engine.cache.older_clips import is_not_migrated
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.dry_run import DryRun, table
 from pipeline.engine.plan import plan
@@ -23,11 +22,8 @@ RESULTS = ("synthesize", "evaluate")
 def why_outdated(dataset: str, stage: str = "train") -> str:
     """Returns why a run would give another model or dataset. Empty if it would not, or if that cannot be known here."""
     all_params = load(paths.PARAMS)
-    try:
-        if not all_params.has_versions and is_not_migrated(dataset, all_params):
-            return "an earlier release has made it, and `vid2vid update` has not run"
-    except InputError:  # its clips are lost
-        return ""
+    if versions.is_of_earlier_release(dataset, all_params):
+        return "an earlier release has made it, and `vid2vid update` has not run"
     if stage == "dataset":
         all_params = _without_new_exclusions(dataset, all_params)
     stages = with_upstream([Target(stage, dataset)], all_params)
@@ -51,7 +47,7 @@ def require_current(dataset: str, stage: str) -> None:
     """Raises InputError if the output is out of date. A project that cannot run yet may still save its results."""
     all_params, folder = load(paths.PARAMS), paths.stage(dataset, stage)
     causes = why_outdated(dataset, stage) if paths.manifest(folder).is_file() else ""
-    if causes and not (versions.raised(all_params) or is_not_migrated(dataset, all_params)):
+    if causes and not (versions.raised(all_params) or versions.is_of_earlier_release(dataset, all_params)):
         old = f", or export the folder {paths.networks(folder)}" if stage == "train" else ""
         raise InputError(
             f"{folder} is out of date, because {causes}: run `vid2vid run {dataset} --stage {stage}`, or after "
@@ -87,6 +83,6 @@ def _results_are_up_to_date(dataset: str) -> bool:
             planned = plan(STAGES[stage], dataset, load(paths.PARAMS), Store(paths.store()))
         except InputError:  # an earlier stage has no output
             return False
-        if not all(map(planned.keys.version_in_use, planned.inputs.values())):
+        if not all(map(planned.keys.is_current, planned.inputs.values())):
             return False
     return True

@@ -49,7 +49,7 @@ class SavedModels:
             assert isinstance(keys, TrainingKeys)
             cache = PhaseCache(keys.phases(inputs), self.entry.train, machine={})
             self.of_settings = find_saved_steps(cache, [*keys.training_folders(inputs), *keys.unstopped(inputs)])
-            self._is_output_current = keys.version_in_use(inputs) is not None
+            self._is_output_current = keys.is_current(inputs)
 
     @property
     def steps(self) -> dict[int, SavedStep]:

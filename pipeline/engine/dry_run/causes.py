@@ -2,17 +2,13 @@
 
 import json
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from typing import Any
-
-from pydantic import ValidationError
 
 from pipeline import params, paths
 from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.checkpoints.model_records import count_training_videos
 from pipeline.engine.declaration import Stage
-from pipeline.engine.job_interface import Inputs
 from pipeline.engine.plan import StagePlan
 from pipeline.engine.sequence_jobs import SequenceJobs
 from pipeline.engine.stages import STAGES
@@ -26,13 +22,10 @@ LOST = "a file of its output is lost or changed"
 NOT_PULLED = "its output is missing, but `dvc pull` may have it"
 
 
-def list_changes(plan: StagePlan, last: RunRecord, now: RunRecord, inputs_before: dict[str, Inputs]) -> list[str]:
-    """Compares two records of a stage, and returns what has changed.
-
-    `inputs_before`: the inputs that the jobs have before the run.
-    """
+def list_changes(plan: StagePlan, last: RunRecord, now: RunRecord) -> list[str]:
+    """Compares two records of a stage, and returns what has changed."""
     keys = plan.keys
-    causes = [*changed_settings(keys.stage, keys.entry, last), *raised_version(keys, inputs_before)]
+    causes = [*changed_settings(keys.stage, keys.entry, last), *raised_version(keys, last)]
     if last.inputs is None:
         return causes
     changed_files = [name for name in now.files if last.files.get(name, now.files[name]) != now.files[name]]
@@ -68,22 +61,17 @@ def possible_causes(keys: StageKeys, now: RunRecord, missing: list[str]) -> str:
     return f"{' or '.join([*now.files, *map(_module_path, now.edited), inputs])} has changed"
 
 
-def raised_version(keys: StageKeys, inputs: dict[str, Inputs]) -> list[str]:
-    """Returns a cause for each version in the output that is not the installed one."""
-    old = keys.version_in_use(next(iter(inputs.values()))) if inputs and len(keys.versions) > 1 else None
-    pairs = zip(("its version", f"the version of {keys.backend}"), old or (), keys.versions[-1], strict=False)
-    return [f"{name} is {now} (was {was})" for name, was, now in pairs if was != now]
+def raised_version(keys: StageKeys, last: RunRecord) -> list[str]:
+    """Returns a cause for each version of the output that is not the installed one."""
+    names = {name: f"the version of {keys.backend}" for name in keys.versions if name != "cache_keys"}
+    names["stage"] = "its version"
+    pairs = ((title, last.versions.get(name, 1), keys.versions[name]) for name, title in names.items())
+    return [f"{title} is {now} (was {was})" for title, was, now in pairs if was != now]
 
 
 def changed_settings(stage: Stage, entry: params.Entry, last: RunRecord) -> list[str]:
     """Returns a cause for each setting that differs from the record."""
-    sections = {}
-    for name, values in last.settings.items():
-        with suppress(ValidationError, AttributeError):  # such as a source of another kind
-            if isinstance(getattr(entry, name), dict):  # a section for each extra map
-                sections[name] = {key: params.ExtraMap.model_validate(settings) for key, settings in values.items()}
-            else:
-                sections[name] = type(getattr(entry, name)).model_validate(values)
+    sections = last.sections(entry)
     before = entry.model_copy(update=sections)
     changes = _differences(sections, {name: getattr(entry, name) for name in sections})
     if stage.derived_settings and stage.caches_phases:  # it uses only a part of the section `train`
@@ -91,8 +79,6 @@ def changed_settings(stage: Stage, entry: params.Entry, last: RunRecord) -> list
         changes = {name: cause for name, cause in changes.items() if name in used or not name.startswith("train.")}
     if (kind := last.settings.get("source", {}).get("kind", entry.source.kind)) != entry.source.kind:
         changes["source.kind"] = f"source.kind is {entry.source.kind} (was {kind})"
-    if last.settings.get("clips", {}).get("keep_older") and not entry.clips.keep_older:
-        changes["keep_older"] = "clips.keep_older is unset"
     if entry.recompute.get(stage.name, 0) != last.recompute:
         changes["recompute"] = "--recompute has asked for it" if stage.name in entry.recompute else "recompute is unset"
     return list(changes.values())

@@ -3,7 +3,7 @@
 The key of a result follows from the keys of its inputs. So all stages can be planned before the first one runs.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -13,6 +13,7 @@ from pipeline.engine.cache import file_hashes, stage_outputs
 from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.cache.training_keys import keys_for
+from pipeline.engine.checks import kept_models
 from pipeline.engine.dry_run import causes, placeholders
 from pipeline.engine.job_interface import Inputs, Upstream
 from pipeline.engine.plan import StagePlan
@@ -21,7 +22,7 @@ from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, input_folders
 from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError
-from pipeline.io import dvc_lock, manifest
+from pipeline.io import dvc_lock
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
 from pipeline.params import yaml_file
@@ -70,10 +71,6 @@ class _StoreAfterScan(Store):
         if key not in self.known:
             self.known[key] = super().has(key, needed)
         return self.known[key]
-
-    def keys(self) -> Iterator[str]:
-        yield from super().keys()
-        yield from (key for key, is_there in self.known.items() if is_there)
 
 
 class DryRun:
@@ -163,8 +160,8 @@ class DryRun:
         if not stage_outputs.is_whole(stage, dataset):
             return [causes.LOST]
         locked_values, hashes = locked.get("params", {}), paths.file_hashes(dataset)
-        if raised := self._raised_version(target):
-            return raised
+        if (version := last.versions.get("stage", 1)) != stage.version:
+            return [f"its version is {stage.version} (was {version})"]
         recorded = locked_values.get(hashes.as_posix())  # a colleague may have committed other weights
         if (
             recorded
@@ -177,15 +174,6 @@ class DryRun:
         if dvc_lock.has_other_inputs(locked) or (reads_table and has_new_scan):
             return ["its inputs are not those in dvc.lock"]
         return []
-
-    def _raised_version(self, target: Target) -> list[str]:
-        """Compares the version with dvc.lock. Older clips that are kept do not count."""
-        stage = STAGES[target.stage]
-        locked = stage_outputs.lock_entry(stage, target.dataset).get("params", {}).get(str(paths.PARAMS), {})
-        version = self._params.version(stage.name, stage.version)
-        old = locked.get(f"versions.{stage.name}", version)
-        is_kept = stage.per == "sequence" and self._params.entry(target.dataset).clips.keep_older
-        return [] if old == version or is_kept else [f"its version is {version} (was {old})"]
 
     def _future_manifest(self, plan: StagePlan) -> list[Row]:
         """Returns the manifest after the run."""
@@ -205,6 +193,8 @@ class DryRun:
         unusable = stage_outputs.unusable_sequences(target.folder)
         not_stored = (name for name, key in plan.chosen.items() if not self._store.has(key, stage.files))
         missing = {name: plan.inputs[name] for name in not_stored if plan.chosen[name] not in unusable}
+        if not any(earlier.changes for earlier in self._upstream_forecasts(target).values()):
+            kept_models.require_kept(plan, [*missing])
         last = RunRecord.last(stage, target.dataset, self._store)
         step = StageForecast(
             target, rows, is_outdated=True, changes=changes, missing=missing, keys=plan.keys, record=last
@@ -225,8 +215,7 @@ class DryRun:
         if step.record is None:
             is_begun = len(step.missing) < len(plan.inputs)
             return ["it has not finished yet" if is_begun else "it has no results yet"]
-        inputs_before = self._inputs_before(step.target, plan)
-        changes = causes.list_changes(plan, step.record, now, inputs_before)
+        changes = causes.list_changes(plan, step.record, now)
         if step.record.inputs is None and before is not None:  # only the old settings are known
             changing = [name for name, earlier in self._upstream_forecasts(step.target).items() if earlier.changes]
             changes += causes.new_results(changing)
@@ -237,22 +226,9 @@ class DryRun:
         if before is None:
             return [causes.NOT_PULLED]
         if not stage_outputs.is_whole(plan.keys.stage, step.target.dataset):
-            return [causes.LOST, *causes.raised_version(plan.keys, inputs_before)]
-        if raised := self._raised_version(step.target):  # its inputs have changed, too, so no key shows the old one
-            return raised
+            return [causes.LOST]
         other_data = causes.changed_training_data(step.target, plan.kind.upstream.clips)
         return other_data or [causes.possible_causes(plan.keys, now, list(step.missing))]
-
-    def _inputs_before(self, target: Target, plan: StagePlan) -> dict[str, Inputs]:
-        """Returns the inputs that the jobs have before the run. Empty if an earlier stage has no output for them."""
-        if not any(step.changes for step in self._upstream_forecasts(target).values()):
-            return plan.inputs
-        try:
-            upstream = plan.kind.upstream
-            manifests = {name: manifest.read(folder) for name, folder in upstream.folders.items()}
-            return replace(plan.kind, upstream=replace(upstream, manifests=manifests)).inputs()
-        except InputError:
-            return {}
 
 
 def _forecast_frozen(target: Target) -> StageForecast:

@@ -93,7 +93,7 @@ def _make_subjob(job: Job, title: str, clip: str, call: Callable[[Path], None], 
             inputs[read] = keys.get(clip)
         else:  # the table of the test split changes with every new clip
             inputs[read] = {name: key for name, key in keys.items() if name != "test"}
-    fields = {**job.key_fields, "threads": 1, "inputs": inputs, "part": title}
+    fields = {**job.key_fields, "inputs": inputs, "part": title}
     if job.stage.per == "split":  # its settings only choose the clips
         fields["parameters"] = {}
     stage = replace(job.stage, function=f"{__name__}:write", per="clip", files=(file,))

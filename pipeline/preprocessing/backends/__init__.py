@@ -19,7 +19,6 @@ A built-in backend may also have these constants. They are read without importin
 
 WEIGHTS             the names in weights.csv that it needs without an option; * stands for any text
 VERSION             raise it when its results change; the default is 1
-MACHINE_IN_KEY      True if it computes with torch, so that the device counts in its cache keys
 GPU_SPEEDUP         how many CPU workers equal one GPU worker, if few do; the stage then uses the faster device
 
 loading.py finds and builds them.

@@ -6,6 +6,7 @@ import numpy as np
 from pydantic import PositiveFloat, model_validator
 
 from pipeline import params
+from pipeline.params import earlier
 from pipeline.params.section import Count, CountOrZero, Pixels, Section, Size
 from pipeline.preprocessing.clips.fit import SAME_ASPECT, crop_box, cropped_share
 from pipeline.runtime.progress import notice
@@ -43,7 +44,13 @@ class Preprocessing(Section):
     decoder_scales: bool = False
     """Whether the decoder downscales the frames, as with `source.single_pass`."""
 
-    retired = frozenset({"ignore_flashes"})
+    @model_validator(mode="before")
+    @classmethod
+    def _without_removed_settings(cls, stored: Any) -> Any:
+        if isinstance(stored, dict) and "stages" in stored:
+            stored = {name: value for name, value in stored.items() if name != "ignore_flashes"}
+            stored["stages"] = earlier.without_removed(stored["stages"])
+        return stored
 
     def has_footage_aspect(self, width: int, height: int) -> bool:
         size = self.crop[-2:] if self.crop else self.footage_size

@@ -13,7 +13,6 @@ from pipeline.preprocessing.backends.captions import Describe
 from pipeline.preprocessing.segmenter.pretrained_network import from_folder
 from pipeline.weights import load_once, path_of
 
-MACHINE_IN_KEY = True
 PROMPT = (
     "These are frames of one video. "
     "Describe the video in one or two sentences: the main subject, what it does, and the place."

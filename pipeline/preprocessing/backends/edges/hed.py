@@ -8,7 +8,6 @@ from pipeline.params import Fraction
 from pipeline.preprocessing.backends.edges import Draw
 from pipeline.weights.networks.hed import LARGEST, Hed
 
-MACHINE_IN_KEY = True
 WEIGHTS = ("hed-bsds500",)
 
 INTEGERS = 10_000

@@ -19,7 +19,6 @@ from pipeline.preprocessing.segmenter.pretrained_network import from_folder
 from pipeline.runtime.progress import track
 from pipeline.weights import load_once, path_of
 
-MACHINE_IN_KEY = True
 ARCHITECTURES = ("depth_anything", "dpt")
 """Others pad their input, or need to know the camera."""
 NEAREST_METRES = 0.01

@@ -17,8 +17,6 @@ from pipeline.preprocessing.backends.instances import Find, Objects
 from pipeline.preprocessing.instance_masks import Mask, combine
 from pipeline.weights import load_once, path_of
 
-MACHINE_IN_KEY = True
-
 
 def build(
     palette: Palette,

@@ -15,7 +15,6 @@ from pipeline.preprocessing.backends.instances import Find, Objects
 from pipeline.preprocessing.instance_masks import Mask, combine
 from pipeline.weights import load_once, path_of
 
-MACHINE_IN_KEY = True
 NAMES: list[str] = MaskRCNN_ResNet50_FPN_Weights.COCO_V1.meta["categories"]
 """The names of the classes, by the number that the network returns."""
 

@@ -18,7 +18,6 @@ from pipeline.preprocessing.backends.optical_flow import Measure
 from pipeline.preprocessing.backends.optical_flow._network import measure_with
 from pipeline.weights import load_once, path_of
 
-MACHINE_IN_KEY = True
 CHUNK = 7
 """Number of displacements that a correlation compares at once. All 441 of FlowNet2 would take 46 GB at 2048x1024."""
 

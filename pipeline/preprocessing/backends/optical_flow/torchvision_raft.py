@@ -13,7 +13,6 @@ from pipeline.preprocessing.backends.optical_flow import Measure
 from pipeline.preprocessing.backends.optical_flow._network import measure_with
 from pipeline.weights import load_once, path_of
 
-MACHINE_IN_KEY = True
 AUTHORS_NAMES = {
     r"^fnet\.": "feature_encoder.",
     r"^cnet\.": "context_encoder.",

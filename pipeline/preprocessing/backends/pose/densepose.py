@@ -18,8 +18,6 @@ from pipeline.preprocessing.backends import _detectron2
 from pipeline.preprocessing.backends.pose import Person, Poses
 from pipeline.weights import load_once, path_of
 
-MACHINE_IN_KEY = True
-
 
 def build(
     weights: str,

@@ -9,8 +9,6 @@ from pipeline.params import Fraction, Pixels
 from pipeline.preprocessing.backends.pose import Person, Poses, densepose, openpose
 from pipeline.preprocessing.backends.pose._matching import match
 
-MACHINE_IN_KEY = True
-
 
 def build(
     weights: str,

@@ -18,7 +18,6 @@ from pipeline.preprocessing.segmenter import outlines
 from pipeline.preprocessing.segmenter.network import normalise_frames
 from pipeline.weights import cached_network
 
-MACHINE_IN_KEY = True
 GPU_SPEEDUP = 3  # DETR sees only some frames, and MediaPipe stays on the CPU
 WEIGHTS = ("mediapipe-*", "detr-resnet-50")
 

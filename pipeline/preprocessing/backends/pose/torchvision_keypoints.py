@@ -10,8 +10,6 @@ from pipeline.preprocessing.backends import _torchvision
 from pipeline.preprocessing.backends.pose import Person, Poses
 from pipeline.weights import load_once, path_of
 
-MACHINE_IN_KEY = True
-
 
 def build(
     weights: str, device: str, min_score: Fraction = 0.7, min_point_score: float = 0.0, shortest_side: Pixels = 800

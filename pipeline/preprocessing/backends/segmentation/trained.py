@@ -11,8 +11,6 @@ from pipeline.preprocessing.segmenter import lines
 from pipeline.preprocessing.segmenter.network import Segmenter
 from pipeline.weights import load_once
 
-MACHINE_IN_KEY = True
-
 
 def build(
     segmentation_model: Path,

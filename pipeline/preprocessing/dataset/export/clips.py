@@ -145,7 +145,7 @@ class ExportClip:
 
 
 def stored_settings(file: arrays.ArrayFile) -> dict[str, Any]:
-    """Returns the section of params.yaml that the file was made with, without settings that have their default."""
+    """Returns the section of params.yaml that the file was made with. An earlier release left out its defaults."""
     return file.attributes.get("parameters", {}).get("p", {})
 
 

@@ -10,6 +10,7 @@ from ruamel.yaml import YAML
 from pipeline import params
 from pipeline.io import manifest, palettes
 from pipeline.io.video import lossless
+from pipeline.params import earlier
 from pipeline.preprocessing.clips.sources import paired
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.dataset.export.clips import Export, ExportClip
@@ -75,7 +76,7 @@ def _settings_to_read_back(entry: params.Entry, clip: ExportClip) -> dict[str, d
     """
     first, files, palette = clip.row, clip.maps.files(), clip.maps.kind.palette
     # The settings that the files were made with: params.yaml may have changed since.
-    stored = {stage: file.attributes["parameters"]["p"] for stage, file in files.items()}
+    stored = earlier.without_removed({stage: file.attributes["parameters"]["p"] for stage, file in files.items()})
     palette_setting = None
     if palette:
         palette_setting = palette.name if palettes.is_built_in(palette) else PALETTE

@@ -1,0 +1,57 @@
+"""Stops a run that would replace a model only because another release has been installed."""
+
+from pipeline import paths
+from pipeline.engine.cache import adopted, stage_outputs
+from pipeline.engine.cache.records import RunRecord
+from pipeline.engine.plan import StagePlan
+from pipeline.engine.stages import STAGES
+from pipeline.errors import InputError
+from pipeline.runtime.graphs import reachable
+from pipeline.runtime.hashing import key_of
+
+LEADING_TO_MODELS = reachable(["train", "train_image_generator"], lambda name: STAGES[name].reads())
+
+
+def require_kept(plan: StagePlan, missing: list[str]) -> None:
+    """Raises InputError with the command that replaces the model. `missing`: the jobs without a result."""
+    stage, dataset = plan.keys.stage, plan.keys.dataset
+    if stage.name in LEADING_TO_MODELS and (problem := _lost(plan, missing) or _outdated_by_release(plan)):
+        raise InputError(
+            f"{stage.name}@{dataset} {problem}. To recompute it, which replaces the model, run "
+            f"`vid2vid run {dataset} --recompute {stage.name}`; `vid2vid export` saves the model first"
+        )
+
+
+def _lost(plan: StagePlan, missing: list[str]) -> str:
+    keys = plan.keys
+    stored = {row.key: row.stored_key for row in adopted.read(keys.dataset)}
+    unusable = stage_outputs.unusable_sequences(paths.stage(keys.dataset, keys.stage.name))
+    inputs = (plan.inputs[name] for name in missing if plan.chosen[name] not in unusable)
+    is_lost = any(stored.get(key_of(keys.for_job(one).key_fields(one))) for one in inputs)
+    return "lacks results of an earlier release: run `dvc pull`" if is_lost else ""
+
+
+def _outdated_by_release(plan: StagePlan) -> str:
+    keys, chosen = plan.keys, {*plan.chosen.values()}
+    stage, dataset, entry = keys.stage, keys.dataset, keys.entry
+    last = RunRecord.last(stage, dataset, keys.store) if chosen != keys.in_use else None
+    if not last or last.versions.items() >= keys.versions.items():
+        return ""
+    before = entry.model_copy(update=last.sections(entry))
+    settings = ([one.key_fields() for one in stage.settings_of(either).values()] for either in (before, entry))
+    if next(settings) != next(settings) or last.recompute != entry.recompute.get(stage.name, 0):
+        return ""
+    if stage.per == "sequence":
+        rows = adopted.read(dataset)
+        is_dropped = any(not row.key and row.stored_key in keys.in_use for row in rows)
+        if before.source == entry.source and (is_dropped or any(row.key in chosen for row in rows)):
+            return "has clips that this release would cut differently, or not at all"
+    has_model = paths.manifest(paths.stage(dataset, "train")).is_file() or stage_outputs.lock_entry(
+        STAGES["train"], dataset
+    )
+    is_unchanged = last.has_same_files_and_code(plan) and last.has_same_inputs(plan)
+    if not (chosen and is_unchanged and (has_model or stage.is_shared)) or before.extra_maps != entry.extra_maps:
+        return ""
+    if "cache_keys" in last.versions:
+        return "gives other results in this release"
+    return "" if stage.per == "sequence" else "is of an earlier release: run `dvc pull`, and then `vid2vid update`"
