@@ -112,7 +112,8 @@ def _warn_of_earlier_results(dataset: str, entry: params.Entry) -> None:
     ] * bool(lines)
     if kept:
         print(
-            f"{dataset} keeps {', and '.join(kept)}. To correct that, and retrain: vid2vid run {dataset} --recompute clips"
+            f"{dataset} keeps {', and '.join(kept)}. "
+            f"To correct that, and retrain: vid2vid run {dataset} --recompute clips"
         )
     things = entry.source.things.values() if isinstance(entry.source, params.Edit) else ()
     last = RunRecord.last(STAGES["synthesize"], dataset, Store(paths.store()))

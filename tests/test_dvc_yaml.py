@@ -53,25 +53,15 @@ def outputs(stage):
 
 
 @pytest.mark.parametrize("file", [paths.DVC_YAML, paths.TABLES_DVC_YAML], ids=str)
-def test_dvc_watches_all_that_it_did_in_an_earlier_release(file, project):
+def test_dvc_watches_all_that_it_did_in_an_earlier_release_except_the_machine(file, project):
     create.create_if_missing()
     texts = (RANKS.folder / file).read_text(), stage_files.text(file, in_checkout=False)
     old, new = (YAML(typ="safe").load(text)["stages"] for text in texts)
     assert old.keys() == new.keys()
-    preprocessing = ["source", "clips", "segmentation_model", "segmentation", "instances", "optical_flow", "pose"]
-    preprocessing += ["edges", "quality_page", "dataset"]
     for name in old.keys() - {"scan"}:
-        (old_files, old_names), (files, names) = watched(old[name]), watched(new[name])
-        if name in ("evaluate", "tables"):  # they tell which test it is
-            old_files |= {f"data/{KEY}.files.csv", *[f"data/{KEY}/train/manifest.csv"] * (name == "evaluate")}
-            old_names |= {f"datasets.{KEY}.source"}
-        assert files == old_files
-        assert outputs(new[name]) - {f"reports/{KEY}.preview.png"} == outputs(old[name])
-        if f"datasets.{KEY}" in old_names:  # the whole entry, including `train`
-            old_names ^= {f"datasets.{KEY}", *(f"datasets.{KEY}.{section}" for section in preprocessing)}
-            if name.startswith("quality"):
-                old_names |= {f"data/{KEY}.hashes.yaml:{section}" for section in ("extra_maps", "captions")}
-        assert names == old_names
+        files, names = watched(old[name])
+        assert watched(new[name]) == (files, names - {"machine.device", "machine.threads"} | {"versions.cache_keys"})
+        assert outputs(new[name]) == outputs(old[name])
 
 
 def test_the_checkout_has_the_inputs_of_a_project_and_watches_code_and_versions():

@@ -17,7 +17,7 @@ from pipeline.io.store import Store
 from pipeline.params import yaml_file
 from pipeline.project import create
 from tests.conftest import IN_PROCESS, change_params
-from tests.support.stored_projects import TYPED, as_released, open_copy  # noqa: F401
+from tests.support.stored_projects import BASE, TYPED, as_released, open_copy  # noqa: F401
 from tests.support.teams import sh
 from tests.support.training_runs import call_in_step, files
 
@@ -95,7 +95,7 @@ def test_foreign_files_anywhere_survive_all_commands(pulled, tmp_path_factory, m
         foreign = {put(place): place.read_bytes() for place in places if not place.exists()}
         for command in WRITING_COMMANDS:
             if command == "scan typed":  # from here on, the model is out of date
-                change(clips={"width": 48, "keep_older": False}, edges={"backend": "canny"})
+                change(clips={"width": 48}, edges={"backend": "canny"})
             while True:
                 refusal = vid2vid(command)
                 assert {file: file.read_bytes() for file in foreign} == foreign, command
@@ -216,7 +216,7 @@ def test_a_frozen_stage_keeps_its_model_and_update_keeps_what_was_added(in_proje
 def test_prune_keeps_what_other_projects_use_and_what_it_cannot_attribute(in_project, pulled, monkeypatch, capsys):
     store = Store(Path("../store").resolve())
     monkeypatch.setenv("V2V_STORE", str(store.root))
-    shutil.copytree(TYPED.folder / "unfinished", store.root)  # of a project that has not run with this release
+    shutil.copytree(BASE.folder / "unfinished", store.root)  # of a project that has not run with this release
     older = files(store.root)
     with chdir(shutil.copytree(pulled, "../other")):
         assert not vid2vid("scan typed")
@@ -232,7 +232,8 @@ def test_prune_keeps_what_other_projects_use_and_what_it_cannot_attribute(in_pro
     assert "dvc gc --all-commits --all-experiments\n" in capsys.readouterr().out
     assert [store.has(key) for key in (shared, *models)] == [True, False, True]
     assert older.items() <= files(store.root).items()
-    assert [mark.stem for mark in store.phases.rglob("*.uses")] == models[1:]
+    marks = {mark for mark in store.phases.rglob("*.uses") if str(mark.relative_to(store.root)) not in map(str, older)}
+    assert [mark.stem for mark in marks] == models[1:]
     change(train={"steps": 6})
     assert not vid2vid("stage train --dataset typed")
     assert "resumes from an earlier training" in capsys.readouterr().err

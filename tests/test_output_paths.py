@@ -17,8 +17,8 @@ from pipeline.inference.folder import ModelFolder
 from pipeline.io import outputs
 from pipeline.project import create
 from pipeline.training.diagnostics import TEST_LOSS
-from tests.conftest import IN_PROCESS, REPOSITORY, change_params
-from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401
+from tests.conftest import IN_PROCESS, change_params
+from tests.support.stored_projects import BASE, as_released, open_copy, unpacked  # noqa: F401
 from tests.support.teams import sh
 
 NEW_FOLDER, FILE = "needs a new folder", "replaces only its own file"
@@ -117,9 +117,9 @@ def test_no_command_deletes_a_file_of_the_user(in_project, command, own):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("earlier", ["0.2.0/exported_edit", "0.4.0/exported_person", "0.9.0/exported"])
+@pytest.mark.parametrize("earlier", ["0.2.0/exported_edit", "0.4.0/exported_person", "0.14.0/exported"])
 def test_an_export_of_an_earlier_release_is_replaced(in_project, earlier):
-    out = shutil.copytree(REPOSITORY / "tests/releases" / earlier, Path("old"))
+    out = shutil.copytree(unpacked("exports") / earlier, Path("old"))
     put(out, FOREIGN)
     for folder in ("old", "new"):
         main(["export", "base", folder])
@@ -196,7 +196,7 @@ def test_a_model_named_by_dots_has_the_name_of_its_folder(project):
 
 @pytest.mark.slow
 def test_a_readme_of_the_user_beside_a_model_is_no_card(in_project):
-    out = shutil.copytree(REPOSITORY / "tests/releases/0.2.0/exported_edit", Path("old"))
+    out = shutil.copytree(unpacked("exports") / "0.2.0/exported_edit", Path("old"))
     before = put(out, ["README.md"])
     with pytest.raises(SystemExit, match=r"README\.md would be lost"):
         main(["export", "base", "old"])

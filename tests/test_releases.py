@@ -1,8 +1,6 @@
 """Opens small projects that earlier releases made, and computes their stages again.
 
-tests/releases/ has a folder for each.
-0.1.0 (commit 95e30d4) has rendered streets, without the segmentation model of 12 MB.
-The others have a README.
+tests/releases/README.md describes them.
 """
 
 import json
@@ -37,26 +35,22 @@ from pipeline.preprocessing.conditions import extra
 from pipeline.runtime import user_code
 from tests.conftest import change_params
 from tests.support.stored_projects import (
-    BASE,
-    BEGUN,
     CUSTOM,
-    EDIT,
+    DRIVE,
     FILM,
-    FINE,
     LABELLED,
     PAIRS,
-    PHOTOGRAPH,
     PLACE,
     RANKS,
-    REFERENCE,
-    REFINED,
     STORED,
     STREETS,
+    TUNED,
     TYPED,
-    UPSCALER,
     Stored,
     as_released,  # noqa: F401
     open_copy,
+    open_unfinished,
+    unpacked,
 )
 from tests.support.training_runs import call_in_step
 from tests.support.training_runs import files as read_files
@@ -67,25 +61,16 @@ Other processors only round single pixels differently."""
 ENCODED = 2.0
 """The same for video files, in which one different pixel changes the noise of the compression everywhere."""
 TINY_NETWORKS = 5.0
-"""The trainings from 0.2.0 on may differ this many times as much: their networks of 4 channels amplify rounding
-errors."""
-FOLLOWED_OUTLINE = 20.0
-"""The same for the clips of the person of 0.4.0.
-Without AVX-512, their background differs by 0.6 levels, and their frames by 0.2."""
-LAST_FLOW_LOSS = 15.0
-"""The same for the training of `base`. On another processor, its one optical flow loss differs by 2.2 %."""
+"""Trainings may differ this many times as much: their networks of 4 channels amplify rounding errors."""
 OPENCV_4_FLOW = 4.0
-"""The same for optical flow, which was stored with OpenCV 4. That rounds positions to 1/32 pixel when it warps."""
-OPENCV_4 = {
-    ("0.2.0-edit", "train"): 20.0,
-    ("0.2.0-portrait", "synthesize"): 2.0,
-    ("0.9.0-fine", "segmentation_model"): 40.0,
-    ("0.12.0-colours", "train"): 25.0,
-    ("0.15.0-reference", "dataset"): OPENCV_4_FLOW,
-    ("0.15.0-reference", "train"): 15.0,
-    ("0.15.0-reference", "synthesize"): OPENCV_4_FLOW,
-}
-"""The same for other stages that warp images or enlarge labels."""
+"""The same for optical flow that was stored with OpenCV 4. That rounds positions to 1/32 pixel when it warps."""
+EXPORTS = unpacked("exports")
+COMPARED = [
+    (stored, stage)
+    for stored in STORED
+    for stage in ["clips"] * (stored == STREETS) + stored.unchanged_stages()
+    if (stored, stage) != (STREETS, "segmentation_model") and stored not in (DRIVE, RANKS, TYPED)  # these add no case
+]
 ATTRIBUTES = ("first_frame", "box", "keys", "stays", "coverage")
 """Attributes of array files that are results. Most others say how the file was made."""
 NO_RESULTS = (provenance.FILE, "remarks.txt", "warnings.txt")
@@ -107,15 +92,13 @@ def test_an_update_computes_nothing_again(project, stored):
     assert set(expected[: expected.index(stored.last_stage) + 1]) <= set(stored.stages())
     all_params = open_copy(stored)
     stage_outputs.adopt_outputs(stored.name)
-    for stage in ["clips"] * (stored != EDIT) + stored.unchanged_stages():
+    for stage in {"clips", *stored.unchanged_stages()}:
         keys = {job.key for job in jobs(stage, stored, all_params)}
         assert keys == set(stage_outputs.keys_in(paths.stage(stored.name, stage))), stage
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("stored", "stage"), [(stored, stage) for stored in STORED for stage in stored.comparable_stages()], ids=str
-)
+@pytest.mark.parametrize(("stored", "stage"), COMPARED, ids=str)
 def test_results_are_those_of_the_same_version(project, stored, stage):
     """If this fails, raise the version of the stage, or keep its results as they were.
 
@@ -135,13 +118,10 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
         worker.call(job, out)
         place = job_kind(STAGES[stage]).folder(folder, job.name)
         computed |= {place / file.relative_to(out): file for file in out.rglob("*")}
-    is_training = stage in ("train", "train_image_generator") or (stored, stage) == (FINE, "segmentation_model")
+    is_training = stage in ("train", "train_image_generator")
     slack = TINY_NETWORKS if is_training and stored != STREETS else 1.0
-    if (str(stored), stage) == ("0.4.0-person", "clips"):
-        slack = FOLLOWED_OUTLINE
-    if (stored, stage) == (BASE, "train"):
-        slack = LAST_FLOW_LOSS
-    slack = OPENCV_4_FLOW if stage == "optical_flow" else OPENCV_4.get((str(stored), stage), slack)
+    if stage == "optical_flow" and stored.release.startswith("0."):
+        slack = OPENCV_4_FLOW
     written_by_runner = [paths.manifest(folder), folder / captions.FILE, folder / paths.EXTRA_MAPS]
     written_by_runner += [paths.all_clips(folder), paths.left_out(folder)]
     written_by_runner += folder.glob(f"*/{extra.FILE}")
@@ -174,21 +154,6 @@ def test_a_run_ends_with_the_main_scores_beside_a_baseline(project, monkeypatch,
     assert any(line.startswith("On test footage (10 frames), ") for line in table)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("stored", [REFINED, UPSCALER], ids=str)
-def test_a_stored_refiner_is_not_retrained_for_another_input_scale(project, monkeypatch, stored):
-    open_copy(stored)
-    shutil.copytree("phases", paths.store() / "phases")
-    change_params(paths.PARAMS, {"datasets": {stored.name: {"train": {"refiner": {"input_scale": 3.0}}}}})
-    monkeypatch.setattr("pipeline.training.trainer.Trainer.step", lambda *_: pytest.fail("it is retrained"))
-    (job,) = jobs("train", stored, load(paths.PARAMS))
-    (out := project / "out").mkdir()
-    worker.call(job, out)
-    old, new = (paths.networks(folder) for folder in (paths.stage(stored.name, "train"), out))
-    assert (new / "generator.safetensors").read_bytes() == (old / "generator.safetensors").read_bytes()
-    assert json.loads((new / "generator.json").read_text())["input_scale"] == 3
-
-
 def test_given_depth_keeps_its_range(project):
     all_params, folder = open_copy(LABELLED), paths.stage(LABELLED.name, "extra_maps")
     file = folder / "depth" / extra.FILE
@@ -218,10 +183,10 @@ def test_an_exported_edit_recognizes_its_keys():
     """At a key, the result is the footage plus the change of the key, although the release read the footage
     too dark.
     """
-    footage = np.array(list(vid2vid.read_video(EDIT.folder / "footage/edit.mp4")))
-    made = np.array(list(vid2vid.load(EDIT.folder / "exported_edit").translate(footage)))
+    footage = np.array(list(vid2vid.read_video(EXPORTS / "0.2.0/footage/edit.mp4")))
+    made = np.array(list(vid2vid.load(EXPORTS / "0.2.0/exported_edit").translate(footage)))
     for t in (2, 8):
-        part = read_arrays(EDIT.folder / paths.stage(EDIT.name, "clips") / f"edit_{t:06d}" / "part.zip")
+        part = read_arrays(EXPORTS / f"0.2.0/data/edit/clips/edit_{t:06d}/part.zip")
         change = part["first_edited"][0].astype(int) - part["first_source"][0]
         assert_close(made[t], (footage[t] + change).clip(0, 255).astype(np.uint8), f"frame {t}: rgb")
 
@@ -238,25 +203,37 @@ def test_a_model_with_real_frames_is_not_exported_after_an_exclusion(project):
 
 @pytest.mark.slow
 def test_an_exported_place_and_person_give_frames_of_their_footage():
-    example = dict(np.load(PLACE.folder / "exported_street/example.npz"))
-    street = vid2vid.load(PLACE.folder / "exported_street")
+    example = dict(np.load(EXPORTS / "0.4.0/exported_street/example.npz"))
+    street = vid2vid.load(EXPORTS / "0.4.0/exported_street")
     maps = {name: example[name] for name in ("label", "instance", "edge")}
     assert next(street.generate(maps, full_size=True)).shape == (64, 128, 3)
-    footage = np.array(list(vid2vid.read_video(PLACE.folder / "footage/person.mp4")))[:4]
-    made = np.array(list(vid2vid.load(PLACE.folder / "exported_person").translate(footage)))
+    footage = np.array(list(vid2vid.read_video(EXPORTS / "0.4.0/footage/person.mp4")))[:4]
+    made = np.array(list(vid2vid.load(EXPORTS / "0.4.0/exported_person").translate(footage)))
     assert np.abs(made.astype(int) - footage).mean() < 6
 
 
 @pytest.mark.slow
 def test_an_exported_custom_generator_gives_the_stored_frames(project):
-    """The export lacks the file that the generator imports, so this names the generator of the project."""
     open_copy(CUSTOM)
     real, stored = (
         read_arrays(paths.stage(CUSTOM.name, stage) / "south_1_000000/frames.zip")["rgb"]
         for stage in ("clips", "synthesize")
     )
     model = vid2vid.load("exported", generator="generators/recurrent.py")
-    assert_close(np.array(list(model.translate(real))), stored, "rgb", slack=OPENCV_4_FLOW)
+    assert_close(np.array(list(model.translate(real))), stored, "rgb")
+
+
+@pytest.mark.slow
+def test_an_export_of_0_14_gives_the_frames_of_a_newer_one_with_its_weights(project):
+    """It saved some arguments of the custom generator only in made_by.json."""
+    open_copy(CUSTOM)
+    shutil.copy(EXPORTS / "0.14.0/exported/generator.safetensors", "exported")
+    real = read_arrays(paths.stage(CUSTOM.name, "clips") / "south_1_000000/frames.zip")["rgb"]
+    models = (
+        vid2vid.load(folder, generator="generators/recurrent.py")
+        for folder in ("exported", EXPORTS / "0.14.0/exported")
+    )
+    np.testing.assert_array_equal(*([*model.translate(real)] for model in models))
 
 
 @pytest.mark.slow
@@ -272,22 +249,22 @@ def test_a_new_export_of_a_stored_custom_generator_holds_its_import(project, cap
 
 @pytest.mark.slow
 def test_a_stopped_custom_generator_resumes_to_the_stored_weights(project, monkeypatch):
-    all_params = open_copy(CUSTOM)
-    shutil.copytree("unfinished", paths.store())
+    all_params = open_unfinished(CUSTOM)
     call_in_step(2, lambda: pytest.fail("a saved step is trained again"), monkeypatch)
     (job,) = jobs("train", CUSTOM, all_params)
     (out := project / "out").mkdir()
     worker.call(job, out)
-    new, old = (paths.networks(folder) / "generator.safetensors" for folder in (out, paths.stage(CUSTOM.name, "train")))
+    new, old = (
+        paths.networks(folder) / "generator.safetensors" for folder in (out, CUSTOM.folder / "data/custom/train")
+    )
     assert_close(read_weights(new), read_weights(old), "weights")
 
 
 @pytest.mark.slow
 def test_a_stopped_training_resumes_to_the_stored_weights(project, monkeypatch):
-    all_params = open_copy(BEGUN)
-    shutil.copytree("unfinished", paths.store())
-    call_in_step(6, lambda: pytest.fail("a saved step is trained again"), monkeypatch)
-    (job,) = jobs("train", BEGUN, all_params)
+    all_params = open_unfinished(TUNED)
+    call_in_step(8, lambda: pytest.fail("a saved step is trained again"), monkeypatch)
+    (job,) = jobs("train", TUNED, all_params)
     (out := project / "out").mkdir()
     worker.call(job, out)
     new, old = (read_weights(folder / "generator.safetensors") for folder in (paths.networks(out), Path("finished")))
@@ -300,37 +277,21 @@ def test_the_export_of_a_typed_entry_gives_the_stored_frames():
         read_arrays(TYPED.folder / paths.stage(TYPED.name, stage) / "second_000000/frames.zip")["rgb"]
         for stage in ("clips", "synthesize")
     )
-    assert_close(
-        np.array(list(vid2vid.load(TYPED.folder / "exported").translate(real))), stored, "rgb", slack=OPENCV_4_FLOW
-    )
+    assert_close(np.array(list(vid2vid.load(TYPED.folder / "exported").translate(real))), stored, "rgb")
 
 
 @pytest.mark.slow
-def test_an_exported_reference_model_gives_the_stored_frames():
-    real, stored = (
-        read_arrays(REFERENCE.folder / paths.stage(REFERENCE.name, stage) / "streets_001190/frames.zip")["rgb"]
-        for stage in ("clips", "synthesize")
-    )
-    model = vid2vid.load(REFERENCE.folder / "exported").with_reference(real[0])
-    assert_close(np.array(list(model.translate(real))), stored, "rgb", slack=OPENCV_4_FLOW)
-
-
-@pytest.mark.slow
-def test_two_processes_finish_the_stored_trainings(project):
-    all_params = open_copy(RANKS)
-    shutil.copytree("unfinished", paths.store())
-    shutil.rmtree(paths.stage(RANKS.name, "methods"))
+def test_two_processes_finish_the_stored_training(project):
+    all_params = open_unfinished(RANKS, "methods")
     method = next(job for job in jobs("methods", RANKS, all_params) if job.name == "pix2pix_hd-0")
-    (training,) = jobs("train", RANKS, all_params)
-    assert set(Store(paths.store()).unfinished()) == {method.key, training.key}
-    for job, stored in ((training, "train"), (method, f"methods/{method.name}")):
-        (out := project / job.stage.name).mkdir()
-        with patch.dict(os.environ):
-            multi_gpu.start_processes(job, stall_seconds=None, context=StageContext(out))
-        new, old = (paths.networks(folder) for folder in (out, RANKS.folder / "data/ranks" / stored))
-        assert_close(*(read_weights(folder / "generator.safetensors") for folder in (new, old)), "weights")
-        losses = [pd.read_csv(paths.losses(folder.parent)) for folder in (new, old)]
-        pd.testing.assert_frame_equal(*(table[:5] for table in losses))  # the saved steps
+    assert Store(paths.store()).unfinished() == {method.key}
+    (out := project / "methods").mkdir()
+    with patch.dict(os.environ):
+        multi_gpu.start_processes(method, stall_seconds=None, context=StageContext(out))
+    new, old = (paths.networks(folder) for folder in (out, RANKS.folder / "data/ranks/methods" / method.name))
+    assert_close(*(read_weights(folder / "generator.safetensors") for folder in (new, old)), "weights")
+    losses = [pd.read_csv(paths.losses(folder.parent)) for folder in (new, old)]
+    pd.testing.assert_frame_equal(*(table[:5] for table in losses))  # the saved steps
 
     # Each process has generated one of the two test clips. One process alone gives the same files.
     shutil.rmtree(next(method.context.work.glob("videos-*")))
@@ -370,8 +331,8 @@ def test_a_stored_training_keeps_its_key_with_automatic_checkpointing(project):
 
 @pytest.mark.slow
 def test_an_exported_model_of_photographs_animates_one():
-    driver = np.array(list(vid2vid.read_video(PHOTOGRAPH.folder / "footage/person/test/b.mp4")))[:2]
-    model = vid2vid.load(PHOTOGRAPH.folder / "exported").with_reference(driver[0])
+    driver = np.array(list(vid2vid.read_video(EXPORTS / "0.16.0/footage/person/test/b.mp4")))[:2]
+    model = vid2vid.load(EXPORTS / "0.16.0/exported").with_reference(driver[0])
     frames = np.array(list(model.translate(driver)))
     assert np.abs(frames.astype(int) - driver).mean() < np.abs(driver[:, :, ::-1].astype(int) - driver).mean() / 2
 

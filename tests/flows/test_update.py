@@ -1,9 +1,7 @@
-"""Updates the projects of earlier releases that test_releases.py describes."""
+"""Updates the projects of earlier releases in tests/releases/."""
 
 import re
 import shutil
-import subprocess
-import sys
 from dataclasses import replace
 from pathlib import Path
 
@@ -11,221 +9,275 @@ import pytest
 
 import vid2vid
 from flows import driver, environment, recomputing, run, update
+from flows.dvc_records import Recorder
 from pipeline import params, paths
 from pipeline.__main__ import main
-from pipeline.engine import raw_scan
-from pipeline.engine.cache import older_clips
-from pipeline.engine.plan import plan
+from pipeline.engine.cache import adopted
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError
-from pipeline.io import manifest
-from pipeline.io.store import Store
+from pipeline.io import manifest, outputs
 from pipeline.params import yaml_file
 from pipeline.params.file import load
+from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.project import create, edit_params, stage_files
-from tests.conftest import IN_PROCESS, change_params
-from tests.support.stored_projects import BASE, BEGUN, DRIVE, EDIT, STORED, STREETS, TYPED, as_released, open_copy  # noqa: F401
+from tests.conftest import IN_PROCESS, REPOSITORY, change_params
+from tests.support.stored_projects import (
+    BASE,
+    CUSTOM,
+    DRIVE,
+    FACE,
+    STORED,
+    STREETS,
+    TYPED,
+    VIDEO,
+    as_released,  # noqa: F401
+    open_copy,
+)
 from tests.support.teams import sh
 
 pytestmark = pytest.mark.slow
 
 
-@pytest.fixture
-def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    monkeypatch.chdir(tmp_path)
-    create.create_if_missing()
-    return Path(shutil.copytree(STREETS.folder, tmp_path, dirs_exist_ok=True))
-
-
-def status() -> str:
-    command = [sys.executable, "-m", "dvc", "status", "--with-deps", "synthesize@small"]
-    return subprocess.run(command, env=environment.variables(), capture_output=True, text=True, check=True).stdout
-
-
-def test_an_update_keeps_results_and_says_what_would_run_again(project, monkeypatch, capsys):
-    for name in ("quality", "synthesize"):  # as in the release that made the project
-        monkeypatch.setitem(STAGES, name, replace(STAGES[name], version=STREETS.version(name)))
-    (project / "data/small/segmentation_model/network.safetensors").touch()
-    (project / "data/small/train/previews").mkdir(exist_ok=True)  # git does not keep empty folders
-    for page in ("report", "quality_page"):  # only their manifests are stored
-        (paths.stage("small", page) / "index.html").touch()
-    assert update.run() == 0
-    count, *outdated = capsys.readouterr().out.splitlines()
-    assert [line.split("@")[0] for line in outdated] == ["quality_page", "evaluate", "report"]
-    assert count == f"{len(STREETS.stages()) + 2 - len(outdated)} results are up to date"  # with the optional ones
-    assert status().split() == ["scan@small:", "always", "changed"]
-
-    monkeypatch.setitem(STAGES, "synthesize", replace(STAGES["synthesize"], version=2, only_for=()))
-    assert update.run() == 0
-    printed = capsys.readouterr().out.splitlines()
-    assert printed[2] == "synthesize@small would run again: its version is 2 (was 1)"
-    assert [line.split("@")[0] for line in printed[3:]] == ["evaluate", "report"]
-    assert "versions.synthesize" in status()
-    assert paths.manifest(project / "data/small/synthesize").exists()
-
-
-def test_an_older_project_gets_a_further_map_without_a_new_training(tmp_path, monkeypatch, capsys):
-    monkeypatch.chdir(tmp_path)
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    (tmp_path / "project").mkdir()
+    monkeypatch.chdir(tmp_path / "project")
     monkeypatch.setenv(environment.API_URL, "")
-    create.create_if_missing()
-    shutil.copytree(DRIVE.folder, tmp_path, dirs_exist_ok=True)
-    Path("red.py").write_text("def build():\n    return lambda rgb: rgb[..., :1]")
-    maps = {"red": {"backend": "red.py", "input": False}}
-    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"drive": {"extra_maps": maps}}})
-    with pytest.raises(InputError, match="run `vid2vid update`"):
-        run.run("drive", stage="dataset")
-    assert update.run() == 0 and run.run("drive", stage="dataset") == 0
-    window = vid2vid.open_dataset("drive", frames=1)[0]
-    assert window["red"].equal(window["rgb"][..., :1])
-    run.run("drive", stage="train", dry=True)
-    assert "train@drive up to date" in " ".join(capsys.readouterr().out.split())
+    return tmp_path / "project"
 
 
-def forecasts(dataset, stage="train"):
-    return {step.target.stage: step for step in driver.dry_run([Target(stage, dataset)])}
-
-
-@pytest.mark.parametrize("stored", [stored for stored in STORED if stored != EDIT], ids=str)
-def test_trainings_are_up_to_date_and_faults_are_those_of_the_release(tmp_path, monkeypatch, stored):
-    monkeypatch.chdir(tmp_path)
-    open_copy(stored)
-    steps = forecasts(stored.name, "train" if "train" in stored.stages() else "dataset")
-    assert [name for name, step in steps.items() if step.is_used and (step.is_outdated or step.problem)] == []
-    older = older_clips.results(stored.name, Store(paths.store()))
-    assert older and bool(older_clips.faults_of([*older.values()])) != stored.has_todays_clips
-
-
-@pytest.mark.parametrize(
-    ("name", "patched", "value"),
-    [
-        ("cityscapes", "cityscapes.label_coding", lambda *_: {"training_ids": True}),
-        ("cityscapes", "cityscapes.TRAIN", "leftImg8bit_sequence/val"),  # exchanges the splits
-        ("face", "faceforensics.FAKE", re.compile("face")),
-    ],
-)
-def test_a_corrected_reader_replaces_no_model(tmp_path, monkeypatch, name, patched, value):
-    monkeypatch.chdir(tmp_path)
-    open_copy([stored for stored in STORED if stored.name == name][-1])
-    raw_scan.scan(name)
-    monkeypatch.setattr(f"pipeline.preprocessing.clips.sources.{patched}", value)
-    with pytest.raises(InputError, match="other labels, splits or videos.*--recompute clips"):
-        plan(STAGES["clips"], name, load(paths.PARAMS), Store(paths.store()))
-
-
-def in_project(folder, monkeypatch, stored=TYPED):
-    monkeypatch.chdir(folder)
-    monkeypatch.setenv(environment.API_URL, "")
+def in_project(stored=TYPED):
     create.create_if_missing()
     open_copy(stored, updated=False)
     with edit_params.editing() as content:
         content["machine"].update(IN_PROCESS)
 
 
-def test_an_update_names_faults_and_a_second_one_changes_nothing(tmp_path, monkeypatch, capsys):
-    in_project(tmp_path, monkeypatch)
-    before = load(paths.PARAMS).entry("typed")
+def change(dataset, **sections):
+    change_params(paths.PARAMS, {"datasets": {dataset: sections}})
+
+
+def outdated(dataset, stage="train"):
+    steps = driver.dry_run([Target(stage, dataset)])
+    return {step.target.stage: step for step in steps if step.is_used and (step.is_outdated or step.problem)}
+
+
+@pytest.mark.parametrize("stored", STORED, ids=str)
+def test_a_project_opens_without_an_update_and_nothing_is_retrained_after_it(stored):
+    open_copy(stored, updated=False)
+    has_model = "train" in stored.stages()
+    if stored.application != "edit":
+        assert len(vid2vid.open_dataset(stored.name, frames=1))
+    if has_model and stored is not STREETS:  # it lacks its segmentation model
+        assert vid2vid.load(stored.name).task
+    with pytest.raises(InputError, match="run `vid2vid update`"):
+        outdated(stored.name)
+    update.migrate()
+    assert not outdated(stored.name, "train" if has_model else "dataset")
+
+
+@pytest.mark.parametrize("has_records", [False, True])
+@pytest.mark.parametrize(
+    ("edit", "first"),
+    [({"train": {"steps": 3}}, "train"), ({"edges": {"smooth": 2.0}}, "edges"), ({"clips": {"frames": 9}}, "clips")],
+)
+def test_an_entry_that_was_edited_before_stays_out_of_date_until_the_edit_is_undone(has_records, edit, first):
+    before = open_copy(BASE, updated=False).entry("base")
+    if has_records:
+        shutil.copytree("records", paths.store() / "records")
+    change("base", **edit)
+    update.migrate()
+    steps = outdated("base")
+    assert [*steps][0] == first and steps["train"].missing and not any(step.problem for step in steps.values())
+    change("base", **{name: {key: getattr(before.section(name), key) for key in edit[name]} for name in edit})
+    assert not outdated("base")
+
+
+def test_a_model_whose_file_was_edited_before_stays_out_of_date():
+    open_copy(CUSTOM, updated=False)
+    with Path("generators/recurrent.py").open("a") as file:
+        file.write("EDITED = True\n")
+    update.migrate()
+    assert [*outdated("custom")] == ["train"] and not outdated("custom")["train"].problem
+
+
+def test_the_model_of_another_commit_is_not_adopted():
+    """As after `git checkout` without `dvc checkout`."""
+    open_copy(BASE, updated=False)
+    manifest.write(paths.stage("base", "train"), [{"clip": "*", "key": "0" * 64}])
+    update.migrate()
+    assert "0" * 64 not in {row.stored_key for row in adopted.read("base")}
+    assert "`vid2vid run base --recompute train`" in outdated("base")["train"].problem
+
+
+def test_dvc_finds_nothing_to_do_and_a_raised_version_replaces_no_model(folder, monkeypatch, capsys):
+    in_project(BASE)
+    assert update.run() == 0 and "would run again" not in capsys.readouterr().out
+    assert "keep_older" not in (text := paths.PARAMS.read_text()) and "ema_debias" not in text
+    assert sh(folder, "dvc status report@base --with-deps").split() == ["scan@base:", "always", "changed"]
+
+    monkeypatch.setitem(STAGES, "synthesize", replace(STAGES["synthesize"], version=5))
     assert update.run() == 0
-    printed = capsys.readouterr().out
-    assert "typed keeps its clips, which have frames that are too dark" in printed and "begun keeps" not in printed
-    assert "train@" not in printed and "reading" not in (text := paths.PARAMS.read_text())
-    after = load(paths.PARAMS)
-    assert after.entry("typed").train == before.train and not after.entry("typed").source.cut_at_gaps
-    released = load(paths.release("params.yaml"))
-    for section in (params.Clips, params.SegmentationModel, params.Train, params.Tables):
-        assert after.default_section(section).key_fields() == released.default_section(section).key_fields()
-    assert update.run() == 0 and paths.PARAMS.read_text() == text
-    assert "train@typed" not in sh(tmp_path, "dvc status train@typed --with-deps")
+    assert "synthesize@base would run again: its version is 5 (was 4)" in capsys.readouterr().out
+    monkeypatch.setitem(STAGES, "edges", replace(STAGES["edges"], version=2))
+    assert update.run() == 0
+    with pytest.raises(InputError, match="edges@base gives other results in this release.*--recompute edges"):
+        run.run("base")
 
 
-def test_an_update_warns_of_older_blurs_and_imports(tmp_path, monkeypatch, capsys):
-    in_project(tmp_path, monkeypatch, next(stored for stored in STORED if stored.name == "layers"))
-    Path("loss.py").write_text("from pipeline.clips import fit\nfrom pipeline.io import video\n")
-    change_params(
-        paths.PARAMS, {"datasets": {"layers": {"train": {"losses": {"own": {"file": "loss.py", "weight": 1.0}}}}}}
-    )
-    update.run()
-    printed = capsys.readouterr().out
-    assert "can show what is blurred" in printed and "loss.py imports pipeline.clips," in printed
-    assert "pipeline.io" not in printed
+def test_an_update_that_is_killed_at_any_file_can_be_repeated_and_then_warns(folder, monkeypatch, capsys):
+    def results():
+        return {file: file.read_bytes() for file in (paths.PARAMS, paths.DVC_YAML, *paths.DATA.glob("*.adopted.csv"))}
+
+    in_project(VIDEO)
+    original, replacing, written = shutil.copytree(folder, folder.with_name("original")), outputs.replacing, []
+
+    def dying(path, *arguments, **options):
+        written.append(path)
+        if len(written) == limit:
+            raise KeyboardInterrupt
+        return replacing(path, *arguments, **options)
+
+    monkeypatch.setattr(outputs, "replacing", dying)
+    limit = 0
+    update.migrate()
+    expected, num_files = results(), len(written)
+    assert num_files >= 4
+    for limit in range(1, num_files + 1):
+        monkeypatch.chdir(shutil.copytree(original, folder.with_name(str(limit))))
+        written.clear()
+        with pytest.raises(KeyboardInterrupt):
+            update.migrate()
+        try:
+            assert not outdated("video")
+        except InputError as error:
+            assert "vid2vid update" in str(error)
+        update.migrate()
+        assert results() == expected
+    capsys.readouterr()
+    assert update.run() == 0 and results() == expected
+    assert re.search("video keeps clips with .*older rules for cuts.*--recompute clips", capsys.readouterr().out)
 
 
-def test_faulty_clips_get_new_test_videos_but_no_new_training_videos(tmp_path, monkeypatch):
-    in_project(tmp_path, monkeypatch)
+def test_an_adopted_dataset_gets_a_further_map_without_a_new_training():
+    in_project(DRIVE)
+    Path("red.py").write_text("def build():\n    return lambda rgb: rgb[..., :1]")
+    change("drive", extra_maps={"red": {"backend": "red.py", "input": False}})
+    assert update.run() == 0 and run.run("drive", stage="dataset") == 0
+    window = vid2vid.open_dataset("drive", frames=1)[0]
+    assert window["red"].equal(window["rgb"][..., :1]) and not outdated("drive")
+
+
+@pytest.mark.parametrize("is_before", [True, False])
+def test_old_sequences_keep_their_clips_and_a_new_one_is_cut(is_before):
+    open_copy(TYPED, updated=not is_before)
+    shutil.copy(BASE.folder / "footage/film/plain.mp4", "footage/streets/third.mp4")
+    update.migrate()
+    assert [*outdated("typed")["clips"].missing] == ["third"]
+
+
+def test_a_new_test_video_keeps_the_model_under_dvc_and_recomputing_ends_the_adoption(folder):
+    in_project()
     main(["export", "typed", "before_update"])
     update.run()
-    model = manifest.read(paths.stage("typed", "train"))
-    shutil.copy(BASE.folder / next(BASE.folder.glob("footage/film/*.mp4")), "footage/streets/third.mp4")
-    Path("footage/streets/broken.mp4").write_text("no video")
-    with pytest.raises(InputError, match="the clips of broken, third would change.*--recompute clips"):
-        run.run("typed", stage="train")
-    main(["export", "typed", "after_stop"])
-    Path("footage/streets/broken.mp4").unlink()
-    with edit_params.editing() as content:
-        content["datasets"]["typed"]["source"]["test_videos"].append("third.mp4")
+    model, clips = (manifest.read(paths.stage("typed", stage)) for stage in ("train", "clips"))
+    shutil.copy(BASE.folder / "footage/film/plain.mp4", "footage/streets/third.mp4")
+    change("typed", source={"test_videos": ["second.mp4", "third.mp4"]})
     shutil.rmtree(paths.store())
-    sh(tmp_path, "dvc repro -q train@typed")
+    sh(folder, "dvc repro -q train@typed")
     assert {row["sequence"] for row in manifest.clips(paths.stage("typed", "clips"), "test")} == {"second", "third"}
     assert manifest.read(paths.stage("typed", "train")) == model
 
     assert run.run("typed", stage="clips", recompute="clips") == 0
-    assert not older_clips.results("typed", Store(paths.store()))
-    entry = load(paths.PARAMS).entry("typed")
-    assert entry.source.cut_at_gaps and entry.train.augmentation.whole_things and not entry.clips.keep_older
-    assert load(paths.PARAMS).entry("begun").clips.keep_older
+    assert not {row["key"] for row in clips} & {*manifest.keys(paths.stage("typed", "clips")).values()}
 
 
-def test_clips_without_a_fault_get_new_training_videos(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    open_copy(BEGUN)
-    shutil.copy(next(BASE.folder.glob("footage/film/*.mp4")), "footage/streets/third.mp4")
-    assert [*forecasts("begun", "clips")["clips"].missing] == ["third"]
-
-
-@pytest.mark.parametrize("cause", ["dark edit", "not pulled", "copy", "other clips"])
-def test_a_result_that_cannot_be_kept_stops_the_run(tmp_path, monkeypatch, cause):
-    monkeypatch.chdir(tmp_path)
-    open_copy(stored := EDIT if cause == "dark edit" else TYPED)
-    if cause == "not pulled":
-        shutil.rmtree(paths.stage("typed", "clips"))
-    if cause == "other clips":
-        change_params(paths.PARAMS, {"datasets": {"typed": {"clips": {"width": 48}}}})
-    if cause == "copy":  # it is trained on, and a test video as well
-        shutil.copy("footage/streets/first.mp4", "footage/streets/again.mp4")
-        change_params(paths.PARAMS, {"datasets": {"typed": {"source": {"test_videos": ["again.mp4"]}}}})
-    with pytest.raises(InputError, match=f"vid2vid run {stored.name} --recompute clips"):
-        run.run(stored.name, stage="train", dry=True)
-    assert run.run(stored.name, stage="train", dry=True, recompute="clips") == 0
-
-
-def test_recomputing_the_clips_of_an_heir_keeps_those_of_its_original(tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    before = open_copy(TYPED).entry("typed")
+def test_a_copy_of_an_entry_shares_its_adopted_results():
+    open_copy(TYPED)
     text = paths.PARAMS.read_text().replace("  typed:\n", "  typed: &typed\n")
     paths.PARAMS.write_text(text.replace("\nmachine:", "\n  heir: {<<: *typed}\nmachine:"))
+    main(["scan", "typed"])
+    assert not any(step.missing for step in outdated("heir").values())
+    before = load(paths.PARAMS).entry("typed")
     recomputing.save_request("clips", [Target("clips", "heir")])
-    heir = load(paths.PARAMS).entry("heir")
-    assert load(paths.PARAMS).entry("typed") == before and heir.source.cut_at_gaps and not heir.clips.keep_older
+    assert load(paths.PARAMS).entry("typed") == before != load(paths.PARAMS).entry("heir")
 
 
-def test_an_update_without_the_footage_keeps_the_results(tmp_path, monkeypatch):
-    in_project(tmp_path, monkeypatch)
+@pytest.mark.parametrize("is_before", [True, False])
+@pytest.mark.parametrize("stage", ["clips", "edges", "train"])
+def test_a_result_that_is_not_pulled_stops_the_run_until_it_is_back(folder, stage, is_before):
+    open_copy(TYPED, updated=not is_before)
+    away = paths.stage("typed", stage).rename(folder.with_name("away"))
+    update.migrate()
+    with pytest.raises(InputError, match="`dvc pull`"):
+        run.run("typed", stage="train", dry=True)
+    assert run.run("typed", stage="train", dry=True, recompute=stage) == 0
+    away.rename(paths.stage("typed", stage))
+    update.migrate()
+    assert not outdated("typed")
+
+
+def test_a_corrected_reader_replaces_no_model(monkeypatch):
+    open_copy(FACE, updated=False)
+    monkeypatch.setattr(
+        "pipeline.engine.sequence_jobs.find_sequences",
+        lambda *given: [replace(one, name="other") for one in find_sequences(*given)],
+    )
+    update.migrate()
+    with pytest.raises(InputError, match="would cut differently.*vid2vid run face --recompute clips"):
+        run.run("face", stage="train", dry=True)
+
+
+def test_an_update_without_the_footage_keeps_the_results():
+    in_project()
     Path("footage").rename("away")
     update.run()
-    assert not forecasts("typed")["train"].is_outdated
+    assert not outdated("typed")
     Path("away").rename("footage")
-    assert not any(step.is_outdated for step in forecasts("typed").values())
+    assert not outdated("typed")
 
 
-def test_a_clone_gets_the_old_defaults_after_git_has_changed_them(tmp_path, monkeypatch):
-    in_project(tmp_path, monkeypatch)
-    monkeypatch.setattr(paths, "CHECKOUT", tmp_path)
+def test_a_clone_gets_the_old_defaults_after_git_has_changed_them(folder, monkeypatch):
+    in_project(VIDEO)
+    monkeypatch.setattr(paths, "CHECKOUT", folder)
+    monkeypatch.setattr(paths, "release", lambda name: REPOSITORY / name)
     with edit_params.editing() as content:
         released = yaml_file.read(paths.release("params.yaml"))
         content.update({name: released[name] for name in params.SHARED_SECTIONS})
         del content["versions"]
     stage_files.write(in_checkout=True)
     with pytest.raises(InputError, match="run `vid2vid update`"):
-        forecasts("typed")
+        outdated("video")
     update.run()
-    assert not any(step.is_outdated for step in forecasts("typed").values())
+    assert not outdated("video")
+
+
+def test_a_fresh_clone_and_an_older_commit_keep_their_models(folder, monkeypatch):
+    in_project()
+    remote = folder.with_name("remote")
+    git = "git -c user.name=test -c user.email=test@example.invalid"
+    sh(folder, f"dvc remote add -d store {remote}")
+    recorder = Recorder()
+    for target in (Target(stage, "typed") for stage in TYPED.stages()):  # as if the release had run here
+        for output in recorder._stage(target).outs:
+            output.save()
+            output.commit()
+    create.ignore_footage(load(paths.PARAMS).entry("typed").source)
+    for command in ("git add .", f"{git} commit -qm Release"):
+        sh(folder, command)
+    earlier = sh(folder, "git rev-parse HEAD").strip()
+    update.run()
+    for command in ("git add .", f"{git} commit -qm Update", "dvc push -q train@typed --with-deps"):
+        sh(folder, command)
+
+    sh(folder.parent, "git clone -q project clone")
+    monkeypatch.chdir(folder.with_name("clone"))
+    sh(Path.cwd(), "dvc pull -q train@typed --with-deps")
+    assert not outdated("typed")
+
+    monkeypatch.chdir(folder)
+    sh(folder, f"git checkout -q {earlier}")
+    assert vid2vid.load("typed").task == "maps"
+    update.run()
+    assert not outdated("typed")

@@ -2,7 +2,7 @@
 
 import os
 import shutil
-from contextlib import chdir
+from contextlib import chdir, suppress
 from dataclasses import dataclass
 from functools import cache
 from pathlib import Path
@@ -19,51 +19,50 @@ from pipeline.engine.stages import STAGES
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
 from pipeline.params.model_types import Application
-from pipeline.project import create, edit_params
+from pipeline.project import adoption, create, edit_params
+from pipeline.runtime.hashing import file_sha256
 from tests.conftest import IN_PROCESS, REPOSITORY
+
+
+@cache
+def unpacked(name: str) -> Path:
+    """Returns the content of an archive. All processes share it, so they must not change it."""
+    archive = REPOSITORY / f"tests/releases/{name}.tar.xz"
+    folder = REPOSITORY / ".pytest_cache/releases" / file_sha256(archive)[:16]
+    if not folder.is_dir():
+        folder.parent.mkdir(parents=True, exist_ok=True)
+        with TemporaryDirectory(dir=folder.parent) as temporary, suppress(OSError):  # another process was faster
+            shutil.unpack_archive(archive, temporary)
+            Path(temporary, name).rename(folder)
+    return folder
 
 
 @dataclass(frozen=True)
 class Stored:
     """A dataset that an earlier release has computed."""
 
-    release: str
     name: str
     application: Application | None = None
     last_stage: str = "report"
-    is_recomputed: bool = True
-    """Whether each stage is computed again, and compared. Otherwise, the project has tests of its own."""
-    has_todays_clips: bool = False
-    """Whether its clips were cut as they are today."""
+    release: str = "36738156"
+    project: str | None = None
+    """Its folder in the archive. By default, it has the name of the dataset."""
 
     @property
     def folder(self) -> Path:
-        return REPOSITORY / "tests/releases" / self.release
+        return unpacked(self.release) / (self.name if self.project is None else self.project)
 
     def stages(self) -> list[str]:
         """Returns the stages that have run, including those that the dataset does not use."""
         return [stage for stage in STAGES if paths.manifest(self.folder / paths.stage(self.name, stage)).is_file()]
 
     def version(self, stage: str) -> int:
-        return STAGES[stage].version_for(self.application, versions_in(self.folder).get(stage, 1))
+        return versions_in(self.folder).get(stage, 1)
 
     def unchanged_stages(self) -> list[str]:
         """Returns the stages that have results, and still have the version that made them."""
         used = [stage for stage in self.stages() if manifest.read(self.folder / paths.stage(self.name, stage))]
-        return [stage for stage in used if STAGES[stage].version_for(self.application) == self.version(stage)]
-
-    def comparable_stages(self) -> list[str]:
-        """Also returns `synthesize` for edits: its version 2 has only changed strokes, which none of them has.
-
-        And `clips`. Both are left out if the clips have a fault that their version 2 has corrected.
-        """
-        clips = ["clips"] * self.has_todays_clips
-        if not self.is_recomputed:
-            return clips
-        stages = dict.fromkeys(
-            [*clips, *self.unchanged_stages(), *["synthesize"] * (self.application == "edit" and bool(clips))]
-        )
-        return [stage for stage in stages if (self, stage) != (STREETS, "segmentation_model")]  # it is not stored
+        return [stage for stage in used if STAGES[stage].version == self.version(stage)]
 
     def __str__(self) -> str:
         return f"{self.release}-{self.name}"
@@ -75,52 +74,14 @@ def versions_in(project: Path) -> dict[str, int]:
     return YAML(typ="safe").load(project / paths.PARAMS).get("versions", {})
 
 
-STREETS, EDIT = Stored("0.1.0", "small", has_todays_clips=True), Stored("0.2.0", "edit", "edit")
-PLACE, DRIVE = Stored("0.4.0", "street", "place", has_todays_clips=True), Stored("0.5.0", "drive")
-LABELLED, FILM = Stored("0.6.0", "labelled"), Stored("0.7.0", "film")
-BASE, TUNED = Stored("0.8.0", "base"), Stored("0.8.0", "tuned", last_stage="dataset")
-PAIRS, FINE = Stored("0.9.0", "pairs"), Stored("0.9.0", "fine", last_stage="dataset")
-REFINED, UPSCALER = Stored("0.10.0", "edges"), Stored("0.10.0", "upscaler")
-CUSTOM = Stored("0.14.0", "custom", last_stage="synthesize")
-REFERENCE = Stored("0.15.0", "reference", last_stage="synthesize", has_todays_clips=True)
-PHOTOGRAPH = Stored("0.16.0", "photograph", last_stage="synthesize", is_recomputed=False, has_todays_clips=True)
-RANKS = Stored("0.16.0", "ranks", last_stage="synthesize", is_recomputed=False, has_todays_clips=True)
-TYPED, BEGUN = (
-    Stored("0.17.0", "typed", last_stage="synthesize"),
-    Stored("0.17.0", "begun", last_stage="dataset", has_todays_clips=True),
-)
-STORED = [
-    STREETS,
-    EDIT,
-    Stored("0.3.0", "layers", "edit", has_todays_clips=True),
-    Stored("0.2.0", "edges"),
-    Stored("0.2.0", "portrait", "portrait"),
-    Stored("0.2.0", "person", "person"),
-    Stored("0.4.0", "person", "person"),
-    PLACE,
-    DRIVE,
-    LABELLED,
-    Stored("0.6.0", "cityscapes", has_todays_clips=True),
-    Stored("0.6.0", "paired", last_stage="train", has_todays_clips=True),
-    Stored("0.6.0", "diffusion", last_stage="dataset"),
-    FILM,
-    BASE,
-    TUNED,
-    PAIRS,
-    FINE,
-    REFINED,
-    UPSCALER,
-    *(Stored("0.11.0", name, has_todays_clips=name == "looks") for name in ("stills", "face", "looks")),
-    Stored("0.12.0", "video", last_stage="train"),
-    Stored("0.12.0", "colours", last_stage="synthesize"),
-    Stored("0.12.0", "face", last_stage="train"),
-    CUSTOM,
-    REFERENCE,
-    PHOTOGRAPH,
-    RANKS,
-    TYPED,
-    BEGUN,
-]
+STREETS = Stored("small", release="0.1.0", project="")
+VIDEO, FACE = (Stored(name, last_stage="train", release="0.12.0", project="") for name in ("video", "face"))
+BASE, DRIVE, FILM, LABELLED, PAIRS = map(Stored, ("base", "drive", "film", "labelled", "pairs"))
+CUSTOM, RANKS, TYPED = (Stored(name, last_stage="synthesize") for name in ("custom", "ranks", "typed"))
+TUNED, BEGUN = Stored("tuned", None, "dataset", project="base"), Stored("begun", None, "dataset", project="typed")
+EDIT, PLACE = Stored("layers", "edit"), Stored("street", "place", "synthesize")
+PORTRAIT, POSES = Stored("portrait", "portrait", "synthesize"), Stored("paired", None, "dataset", project="labelled")
+STORED = [STREETS, VIDEO, FACE, BASE, DRIVE, FILM, LABELLED, PAIRS, CUSTOM, RANKS, TYPED, EDIT, PLACE, PORTRAIT, POSES]
 
 
 @pytest.fixture(autouse=True)
@@ -131,24 +92,35 @@ def as_released(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("pipeline.runtime.fingerprint.edited_modules", lambda modules: {})
 
 
-_updated_files: dict[str, dict[Path, bytes]] = {}
+_updated_files: dict[Path, dict[Path, bytes]] = {}
 
 
 def open_copy(stored: Stored, *, updated: bool = True) -> Params:
     """Copies the project to the working directory, and returns its settings.
 
-    `updated`: with params.yaml and dvc.yaml as `vid2vid update` writes them. dvc.lock stays as it is.
+    `updated`: after the migration of `vid2vid update`. dvc.lock stays as it is.
     """
     shutil.copytree(stored.folder, Path(), dirs_exist_ok=True)
-    if updated and stored.release not in _updated_files:
+    if updated and stored.folder not in _updated_files:
         with TemporaryDirectory() as folder, chdir(shutil.copytree(stored.folder, Path(folder, "project"))):
             with patch.dict(os.environ, V2V_STORE=f"{folder}/store"):
                 update.migrate()
-            files = filter(Path.is_file, (paths.PARAMS, paths.DVC_YAML, paths.TABLES_DVC_YAML))
-            _updated_files[stored.release] = {file: file.read_bytes() for file in files}
-    for file, content in _updated_files[stored.release].items() if updated else ():
+            tables = Path().glob(str(paths.adopted_keys("*")))
+            files = filter(Path.is_file, (paths.PARAMS, paths.DVC_YAML, paths.TABLES_DVC_YAML, *tables))
+            _updated_files[stored.folder] = {file: file.read_bytes() for file in files}
+    for file, content in _updated_files[stored.folder].items() if updated else ():
         file.write_bytes(content)
     return load(paths.PARAMS)
+
+
+def open_unfinished(stored: Stored, stage: str = "train") -> Params:
+    """Like `open_copy`, but the stage has no output, and its saved states are in the store."""
+    all_params = open_copy(stored)
+    shutil.copytree("unfinished", paths.store(), dirs_exist_ok=True)
+    if paths.stage(stored.name, stage).exists():
+        shutil.rmtree(paths.stage(stored.name, stage))
+    adoption.adopt_unfinished(stored.name, all_params)
+    return all_params
 
 
 def open_recomputed(stored: Stored) -> None:
@@ -165,9 +137,9 @@ def _recomputed(stored: Stored) -> TemporaryDirectory:
         open_copy(stored)
         with edit_params.editing() as content:
             content["machine"].update(IN_PROCESS)
-            edit_params.remove(content["datasets"][stored.name]["clips"], "keep_older")
         for outputs in (paths.DATA / stored.name, "reports"):
             shutil.rmtree(outputs)
         paths.DVC_LOCK.unlink()
+        paths.adopted_keys(stored.name).unlink()
         assert run(stored.name, stored.last_stage) == 0
     return folder

@@ -20,7 +20,7 @@ from tests.support.training_runs import files
 
 pytestmark = pytest.mark.slow
 
-WITH_LOCK = [stored for stored in STORED if (stored.folder / "dvc.lock").is_file()]
+WITH_LOCK = [stored for stored in STORED if stored.release == BASE.release]
 
 
 def change(name, **sections):

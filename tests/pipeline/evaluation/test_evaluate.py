@@ -10,9 +10,9 @@ from pipeline.errors import InputError
 from pipeline.evaluation import evaluate, map_scores
 from pipeline.evaluation.real_clips import real_clips
 from pipeline.io import arrays
-from tests.conftest import REPOSITORY
 from tests.support import mapped_clips
 from tests.support.mapped_clips import CAR, PALETTE, SKY
+from tests.support.stored_projects import STREETS
 from tests.support.synthesized_clips import EVALUATION, FRAMES, SynthesizedClips
 
 pytestmark = pytest.mark.slow
@@ -99,6 +99,6 @@ def test_miou_ignores_labels_that_the_segmentation_model_does_not_learn(learned,
 
 
 def test_labels_that_a_network_has_found_are_known(tmp_path):
-    """tests/releases/0.1.0 has such labels."""
-    assert map_scores._are_predicted(REPOSITORY / "tests/releases/0.1.0/data/small/segmentation", "test-0000_000000")
+    """Release 0.1.0 has stored such labels."""
+    assert map_scores._are_predicted(STREETS.folder / "data/small/segmentation", "test-0000_000000")
     assert not map_scores._are_predicted(SynthesizedClips(tmp_path).folder("segmentation"), "drive-1")

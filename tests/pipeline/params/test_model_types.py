@@ -9,23 +9,20 @@ from pipeline.errors import InputError
 from pipeline.inference.folder import ModelFolder
 from pipeline.params.file import load
 from pipeline.params.model_types import REFUSALS, ModelType, require_ability
-from tests.conftest import REPOSITORY
-
-STORED = REPOSITORY / "tests/releases/0.2.0"
+from tests.support.stored_projects import BASE, EDIT, PORTRAIT, unpacked
 
 
-@pytest.mark.parametrize(
-    ("dataset", "task"), [("edges", "maps"), ("person", "cut_out"), ("portrait", "portrait"), ("edit", "edit")]
-)
-def test_settings_and_stored_model_have_the_same_task(monkeypatch, dataset, task):
-    monkeypatch.chdir(STORED)
-    assert load(STORED / "params.yaml").entry(dataset).model_type == task
-    assert ModelFolder.find(dataset).model_type() == task
+@pytest.mark.parametrize(("stored", "task"), [(BASE, "maps"), (PORTRAIT, "portrait"), (EDIT, "edit")], ids=str)
+def test_settings_and_stored_model_have_the_same_task(monkeypatch, stored, task):
+    monkeypatch.chdir(stored.folder)
+    assert load(stored.folder / "params.yaml").entry(stored.name).model_type == task
+    assert ModelFolder.find(stored.name).model_type() == task
 
 
-def test_exported_model_has_its_task():
-    assert ModelFolder("mine", STORED / "exported_edit", None).model_type() == "edit"
-    assert vid2vid.load(STORED / "exported_edit").task == "edit"
+@pytest.mark.parametrize(("folder", "task"), [("0.2.0/exported_edit", "edit"), ("0.4.0/exported_person", "cut_out")])
+def test_exported_model_has_its_task(folder, task):
+    assert ModelFolder("mine", unpacked("exports") / folder, None).model_type() == task
+    assert vid2vid.load(unpacked("exports") / folder).task == task
 
 
 def test_refusal_names_the_model():

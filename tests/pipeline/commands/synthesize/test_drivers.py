@@ -14,7 +14,7 @@ from pipeline.io.video.display import BT709
 from pipeline.io.video.encoding import encoding
 from pipeline.io.video.planes import H264
 from pipeline.vision import visualize
-from tests.support.stored_projects import PHOTOGRAPH
+from tests.support.stored_projects import unpacked
 
 pytestmark = pytest.mark.slow
 
@@ -24,11 +24,11 @@ BT2020 = 9
 @pytest.fixture
 def photograph(project):
     """Also copies the model, and makes it skip DETR, which takes seconds for each image."""
-    shutil.copytree(PHOTOGRAPH.folder / "exported", "model")
+    shutil.copytree(unpacked("exports") / "0.16.0/exported", "model")
     file = Path("model/finding.json")
     settings = file.read_text().replace("detr_mediapipe", "mediapipe")
     file.write_text(settings.replace('"skip_confirmed": true', '"skip_confirmed": false'))
-    rgb = next(iter(vid2vid.read_video(PHOTOGRAPH.folder / "footage/person/test/b.mp4")))
+    rgb = next(iter(vid2vid.read_video(unpacked("exports") / "0.16.0/footage/person/test/b.mp4")))
     visualize.save(Path("photo.png"), rgb)
     return rgb
 

@@ -5,6 +5,7 @@ catalog_keys.csv has a key for each entry and stage. Add rows, but change one on
 """
 
 import csv
+import os
 from pathlib import Path
 
 import numpy as np
@@ -80,6 +81,11 @@ def test_an_entry_keeps_its_keys(name, project, monkeypatch):
     monkeypatch.setattr(fingerprint, "edited_modules", lambda modules: {})  # test_release_hashes.py covers edited code
     monkeypatch.setattr(weights, "sha256_of", lambda value: f"hash of {Path(value).name}")  # nothing is downloaded
     monkeypatch.setattr("pipeline.params.file.Params.require", lambda self, name: None)
+    keys = keys_of_stages(name, project)
+    if os.environ.get("UPDATE_SNAPSHOT"):
+        header, *rows = (row for row in TABLE.read_text().splitlines() if not row.startswith(f"{name},"))
+        TABLE.write_text(
+            "\n".join([header, *sorted([*rows, *(f"{name},{stage},{keys[stage]}" for stage in keys)]), ""])
+        )
     with TABLE.open() as file:
-        recorded = {row["stage"]: row["key"] for row in csv.DictReader(file) if row["entry"] == name}
-    assert keys_of_stages(name, project) == recorded
+        assert keys == {row["stage"]: row["key"] for row in csv.DictReader(file) if row["entry"] == name}

@@ -1,10 +1,9 @@
-"""An edit of what a custom loss or backend imports recomputes its results. Those from before 0.18 stay."""
+"""An edit of what a custom loss or backend imports recomputes its results."""
 
 from pathlib import Path
 
 import pytest
 
-from flows import update
 from pipeline import paths
 from pipeline.engine.cache.training_keys import keys_for
 from pipeline.engine.stages import STAGES
@@ -31,16 +30,14 @@ def test_imports_are_found_in_packages_functions_and_added_folders(project):
 
 
 @pytest.mark.slow
-def test_an_update_keeps_the_keys_until_an_import_is_edited(project):
+def test_an_edited_import_changes_the_keys(project):
     def hashes():
         edges, train = (keys_for(STAGES[name], "base", load(paths.PARAMS), Store(paths.store())) for name in CHANGES)
         return edges.shared["own_file"], train.shared["own_losses"]
 
-    open_copy(BASE, updated=False)
+    open_copy(BASE)
     write({"own/a.py": "import b", "own/b.py": "X = 1"})
     change_params(paths.PARAMS, {"datasets": {"base": CHANGES}})
-    update.update_files(load(paths.PARAMS))
-    of_file = user_code.sha256(Path("own/a.py"))
-    assert hashes() == (of_file, {"own/a.py": of_file})
+    before = hashes()
     write({"own/b.py": "X = 2"})
-    assert hashes()[0] != of_file and "own/b.py" in hashes()[1]
+    assert hashes()[0] != before[0] and hashes()[1]["own/b.py"] != before[1]["own/b.py"]

@@ -28,7 +28,7 @@ def raise_version(monkeypatch):
 
 
 def test_the_checked_back_ends_are_those_of_the_stored_projects():
-    entries = [load(stored.folder / paths.PARAMS).entry(stored.name) for stored in STORED if stored.is_recomputed]
+    entries = [load(stored.folder / paths.PARAMS).entry(stored.name) for stored in STORED]
     used = [one for entry in entries for one in backends.chosen(entry)]
     built_in = [one for one in used if not one.own_file]
     assert {f"{params.section_name(type(one))}_{one.backend}" for one in built_in} == release_hashes.CHECKED

@@ -7,7 +7,7 @@ import pytest
 
 import vid2vid
 from flows import environment
-from pipeline import params, paths
+from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine.plan import plan
 from pipeline.engine.stages import STAGES
@@ -131,33 +131,6 @@ def test_compile_and_tuning_are_not_in_the_key():
     assert first_job().context.tunes
     change_params(paths.PARAMS, {"machine": {"tuning": "off"}})
     assert first_job().key == key and not first_job().context.tunes
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("later_settings", [{}, {"log_every": 3}], ids=["the result", "the state of its phase"])
-def test_a_training_whose_key_counts_compile_is_kept(later_settings, monkeypatch):
-    present = params.Train.key_fields
-    with monkeypatch.context() as stored:
-        stored.setattr(params.Train, "key_fields", lambda p: present(p) | {"compile": True})
-        run("base", "train")
-    trained = weights()
-    change(compile=True, **later_settings)
-    monkeypatch.setattr(STEP, None)
-    run("base", "train")
-    assert weights() == trained
-
-
-def test_a_result_whose_key_counts_an_unused_loss_is_kept(monkeypatch, capsys):
-    change(losses={"a": NOISE, "b": NOISE | {"weight": 0.0}}, stop_at=2)
-    present = params.Train.key_fields
-    with monkeypatch.context() as older:
-        older.setattr(
-            params.Train, "key_fields", lambda p: present(p) | p.model_dump(include={"losses"}, exclude_defaults=True)
-        )
-        run("base", "train")
-    assert first_job().is_stored()
-    change(stop_at=None)
-    assert "after step 2 of 4" in dry_run(capsys)
 
 
 @pytest.mark.slow

@@ -19,7 +19,7 @@ from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
 from tests.gpu_cases import run
 from tests.support.dry_runs import dry  # noqa: F401
-from tests.support.stored_projects import TUNED, as_released, open_copy  # noqa: F401
+from tests.support.stored_projects import TUNED, as_released, open_unfinished  # noqa: F401
 from tests.support.training_runs import call_in_step, files
 
 pytestmark = pytest.mark.slow
@@ -27,8 +27,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture(autouse=True)
 def stopped(project):
-    open_copy(TUNED)
-    shutil.copytree("unfinished", paths.store())
+    open_unfinished(TUNED)
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     notice.cache_clear()
 

@@ -23,7 +23,7 @@ from tests.support.dry_runs import (
     dry,  # noqa: F401
     outdated,
 )
-from tests.support.stored_projects import DRIVE, EDIT, STORED, as_released, open_copy, open_recomputed  # noqa: F401
+from tests.support.stored_projects import BASE, DRIVE, EDIT, STREETS, VIDEO, as_released, open_copy, open_recomputed  # noqa: F401
 from tests.support.training_runs import call_in_step, files
 
 pytestmark = pytest.mark.slow
@@ -62,21 +62,19 @@ def test_a_finished_project_is_up_to_date_and_stays_as_it_is(drive, dry):  # noq
     assert {name for name in written if not name.startswith(".store/scans/")} == {"footage/third.mp4"}
 
 
-@pytest.mark.parametrize("stored", [stored for stored in STORED if stored != EDIT], ids=str)
+@pytest.mark.parametrize("stored", [STREETS, VIDEO, BASE, EDIT], ids=str)
 def test_older_projects_are_up_to_date_up_to_the_training_and_raised_versions_are_named(dry, stored):  # noqa: F811
     open_copy(stored)
     last = next(stage for stage in ("report", "train", "dataset") if stage in stored.stages())
     table = dry(stored.name, stage=last)
     assert set([*table.values()][: [*table].index("train" if last == "report" else last) + 1]) == {UP_TO_DATE}
     raised = {stage for stage in table if stage not in ("clips", *stored.unchanged_stages())}
-    if not paths.DVC_LOCK.is_file():  # `evaluate` has got a further input, so only dvc.lock shows its old version
-        raised.discard("evaluate")
     assert {stage for stage, (_, why) in table.items() if "version" in why} == raised
 
 
 def test_a_raised_version_is_named(dry):  # noqa: F811
-    open_copy(next(stored for stored in STORED if stored.application == "place"))
-    assert dry("street")["synthesize"] == ("1 of 1 clip", "its version is 3 (was 1)")
+    open_copy(STREETS)
+    assert dry("small")["synthesize"] == ("1 of 1 clip", "its version is 4 (was 1)")
 
 
 def test_a_setting_is_named_with_both_values_and_later_stages_name_the_earlier_ones(drive, dry):  # noqa: F811
