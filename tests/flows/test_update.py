@@ -89,7 +89,7 @@ def test_an_entry_that_was_edited_before_stays_out_of_date_until_the_edit_is_und
     change("base", **edit)
     update.migrate()
     steps = outdated("base")
-    assert [*steps][0] == first and steps["train"].missing and not any(step.problem for step in steps.values())
+    assert next(iter(steps)) == first and steps["train"].missing and not any(step.problem for step in steps.values())
     change("base", **{name: {key: getattr(before.section(name), key) for key in edit[name]} for name in edit})
     assert not outdated("base")
 

@@ -9,6 +9,7 @@ from pipeline.errors import InputError
 from pipeline.inference.folder import ModelFolder
 from pipeline.params.file import load
 from pipeline.params.model_types import REFUSALS, ModelType, require_ability
+from tests.conftest import REPOSITORY
 from tests.support.stored_projects import BASE, EDIT, PORTRAIT, unpacked
 
 
