@@ -134,7 +134,7 @@ catalog:
       generator: {flow_from_maps: false}
       appearance: {width: 16, downsamplings: 3}
       discriminators_see: maps_and_frames
-      mobilenet_weights: null
+      mobilenet_weights: mobilenet_v2-imagenet
       weights: {image_gan: 1.0, temporal_warp: 30.0}
 
   # The training of pretrained/street: `make pretrained`.
@@ -167,7 +167,7 @@ catalog:
       learning_rate: 0.0005
       video_discriminator: {strides: [1]}
       discriminators_see: maps_and_frames
-      mobilenet_weights: null
+      mobilenet_weights: mobilenet_v2-imagenet
       weights: {image_gan: 0.5, image_feature_matching: 5.0, video_gan: 0.5, video_feature_matching: 5.0, temporal_warp: 30.0}
       seed: 1
 
@@ -203,7 +203,7 @@ catalog:
       learning_rate: 0.0005
       video_discriminator: {strides: [1]}
       discriminators_see: maps_and_frames
-      mobilenet_weights: null
+      mobilenet_weights: mobilenet_v2-imagenet
       weights: {image_gan: 0.5, image_feature_matching: 5.0, video_gan: 0.5, video_feature_matching: 5.0, temporal_warp: 30.0}
       seed: 1
 
