@@ -60,7 +60,7 @@ def weights_copy_name(value: str, *, with_hash: bool = True) -> Path:
 
 
 def saved_arguments(folder: Path, saved: dict[str, Any]) -> dict[str, Any]:
-    """Returns the arguments of CustomGenerator. Release 0.14 saved some of them only in made_by.json."""
+    """Returns the arguments of CustomGenerator. A generator.json without `seed` has some only in made_by.json."""
     train = provenance.read(folder).get("settings", {}).get("train", {})
     options = train.get("generator", {}).get("options")
     return {

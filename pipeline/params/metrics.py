@@ -227,22 +227,6 @@ METRICS = (  # the most important first
         enough=30,
         recorded={"network": "DETR and MediaPipe, 17 keypoints", "threshold": 0.05},
     ),
-    # Scores of older releases, by HED, a network that finds edges.
-    Metric(
-        "perceptual_distance",
-        "perceptual distance",
-        "lower",
-        "How different the frames look to the network HED. 0: the same.",
-        when="elsewhere",
-    ),
-    Metric(
-        "motion_distance",
-        "motion distance",
-        "lower",
-        "The same for the changes between frames. A still image has 1. "
-        "Good video can have more, if its details differ.",
-        when="elsewhere",
-    ),
 )
 BY_KEY = {metric.key: metric for metric in METRICS}
 OPTIONAL = [metric.key for metric in METRICS if metric.when == "if asked"]
