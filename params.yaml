@@ -18,12 +18,10 @@ clips:
   frames: 30
   stride: null           # frames between the starts of two training clips; null = same as frames
   max_repeated: 0.8      # clips with a larger share of repeated frames are left out; null = keep all
-  video_format: 2        # for `storage: video`
 
 segmentation_model:
   architecture: fine_dinov2   # null = the dataset has no model of its own
   backbone_weights: efficientnet_lite0.ra_in1k   # DeepLabV3 needs others
-  join_kinds: true
   enlarge: 2.0
   label_every: 10
   crop: null             # [width, height] of random crops for training; null = whole frames
@@ -45,7 +43,6 @@ instances:
   backend: components
   options: {}
   min_pixels: 20
-  match_synonyms: true
   batch_size: 4
 
 optical_flow:
@@ -58,8 +55,6 @@ pose:
   backend: null          # null = no poses
   options: {}
   people: 1
-  track_hands: true
-  skip_confirmed: true
   batch_size: 4
   carry: 2
   missing: cut           # cut | refuse | keep
@@ -149,9 +144,7 @@ train:
     crop: null
     spacing: [1]
     drop_parts: 0.0
-    whole_things: true
   ema_decay: 0.0
-  ema_debias: true
   validation: {every: null, clips: 1, frames: 16, measure: reconstruction, take: last}
   checkpoints: {every: 1000, keep: 0}
   save_every: 100
@@ -186,7 +179,6 @@ report:
 tables:                  # `make tables DATASET=NAME` trains each method once with each seed
   methods: [vid2vid, pix2pix_hd, covst, no_warping]   # all: pipeline/evaluation/baselines/methods.py
   seeds: [1]             # train.seed replaces the first
-  from_train: true       # vid2vid with that seed is the model of the stage `train`
   long_frames: 600       # longer test clips have their own table
 
 # A dataset with the line `<<: *unchanged` gets these empty sections, which keep the defaults.

@@ -1,7 +1,7 @@
 """Accuracy of the backends where the truth is known: the tables of docs/results.md.
 
 edges          68 landmarks found by `face_sketch`, compared with those that people marked in COCO-WholeBody
-hands          how many raised hands are found in `signers`, without and with `track_hands` and `skip_confirmed`
+hands          how many raised hands are found in `signers`, without and with tracking them
 optical_flow   mean end-point error in pixels, compared with assuming no motion
 pose           people whom the pose backends find, in footage that also shows animals and things
 segmentation   mean IoU, flicker and time of the segmentation models on CamVid

@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Iterable, Iterator
-from functools import partial
 from pathlib import Path
 from unittest.mock import patch
 
@@ -16,7 +15,7 @@ from pipeline.preprocessing.backends.pose._hand_tracking import HANDS, WRISTS
 from pipeline.runtime.progress import track
 from pipeline.vision.body_tracking import MIN_SCORE
 
-OPTIONS = {"without the settings": False, "with them": True}
+OPTIONS = {"without tracking hands": False, "with it": True}
 RAISED = 5 / 6
 """A wrist above this share of the frame's height is raised."""
 HIDDEN_FRAMES = 1, 3, 6
@@ -32,15 +31,15 @@ def rows(data: Path) -> Iterator[list[str]]:
 
 def _rows_of_backend(data: Path, backend: str) -> Iterator[list[str]]:
     files = sorted((data / "signers").glob("*/*.mkv"))
-    _find(backend, [next(video.frames(files[0]))], 1, has_options=False)  # loading the networks is not timed
+    _find(backend, [next(video.frames(files[0]))], 1, tracks_hands=False)  # loading the networks is not timed
     takes: dict[bool, list[Take]] = {False: [], True: []}
     seconds = dict.fromkeys(takes, 0.0)
     for file in track(files, "takes", len(files)):
         frames, rate = [*video.frames(file)], float(video.Video(file).frames_per_second)
-        for has_options in takes:
+        for tracks_hands in takes:
             start = time.process_time()
-            takes[has_options].append(_find(backend, frames, rate, has_options=has_options))
-            seconds[has_options] += time.process_time() - start
+            takes[tracks_hands].append(_find(backend, frames, rate, tracks_hands=tracks_hands))
+            seconds[tracks_hands] += time.process_time() - start
     scores = [_scores_of_raised(np.concatenate(own), len(frames[0])) for own in takes.values()]
     yield ["raised hands with measured keypoints", *(f"{np.mean(s >= MIN_SCORE):.1%} of {len(s)}" for s in scores)]
     yield ["the same, with bridged ones", *(f"{np.mean(s > 0):.1%}" for s in scores)]
@@ -54,11 +53,10 @@ def _rows_of_backend(data: Path, backend: str) -> Iterator[list[str]]:
         ]
 
 
-def _find(backend: str, frames: list[Picture], rate: float, *, has_options: bool) -> Take:
+def _find(backend: str, frames: list[Picture], rate: float, *, tracks_hands: bool) -> Take:
     """Returns the keypoints of the first person."""
-    with_detr = partial(detr_mediapipe.in_shot, device="cpu", skip_confirmed=has_options)
-    in_shot = mediapipe.in_shot if backend == "mediapipe" else with_detr
-    found = in_shot(frames, frames_per_second=rate, track_hands=has_options)
+    module, options = (mediapipe, {}) if backend == "mediapipe" else (detr_mediapipe, {"device": "cpu"})
+    found = module.with_tracked_hands(frames, rate, **options) if tracks_hands else module.in_shot(frames, **options)
     return np.array([people[0].keypoints if people else np.zeros((137, 3)) for people in found], np.float32)
 
 

@@ -21,9 +21,7 @@ from pipeline.runtime.progress import track
 BACKENDS: dict[str, Callable[..., Iterator[list[Person]]]] = {
     "mediapipe": mediapipe.in_shot,
     "detr_mediapipe": partial(detr_mediapipe.in_shot, device="cpu"),
-    "with its settings": partial(
-        detr_mediapipe.in_shot, device="cpu", frames_per_second=25, track_hands=True, skip_confirmed=True
-    ),
+    "with tracked hands": partial(detr_mediapipe.with_tracked_hands, device="cpu", frames_per_second=25),
 }
 
 WITHOUT_PEOPLE = "blackswan", "camel", "car-shadow", "dog", "drift-straight", "libby"

@@ -114,7 +114,7 @@ def test_a_missing_gpu_is_found_before_any_work(frames, capsys):
         ("steps: 4, batch_size", "steps: 10,000, batch_size", r"line \d+ has 10,000: write numbers without a comma"),
         ("{min_pixels: 4}", "{options: {a: 0,5, b: 1,5}}", r"line \d+ has 0,5: write numbers without a comma"),
         ("  decay_from: 0.5", "  decay_from: 0,5", "decay_from is '0,5': write numbers without a comma"),
-        ("  ema_debias: true", "  ema_debias: off", "ema_debias is 'off': YAML reads this as text: write false"),
+        ("imagenet_norm: false", "imagenet_norm: off", "imagenet_norm is 'off': YAML reads this as text: write false"),
         ("  compile: false", "  compile: off", "must be true, false or auto"),
         ("    pose: {}", "    pose: {options: }", "datasets.smoke.pose.options is None: write {} to keep the defaults"),
         ("  stride: null", "  stride: None", "stride is 'None': YAML reads this as text: write null"),

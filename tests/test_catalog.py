@@ -55,9 +55,8 @@ def test_networks_and_losses_are_those_of_the_paper(name, size, strides, scales,
 
 def test_an_entry_that_names_nothing_gets_the_corrected_defaults():
     e = CATALOG.entry("videos")
-    assert (e.clips.video_format, e.clips.max_repeated, e.segmentation_model.architecture) == (2, 0.8, "fine_dinov2")
-    assert e.instances.match_synonyms and e.pose.track_hands and e.pose.skip_confirmed and e.tables.from_train
-    assert e.segmentation_model.join_kinds and e.train.augmentation.whole_things and e.train.generator.flow_from_maps
+    assert (e.clips.max_repeated, e.segmentation_model.architecture) == (0.8, "fine_dinov2")
+    assert e.train.generator.flow_from_maps
     assert (e.train.initial_channels, e.train.discriminators_see) == ("by_name", "features")
 
 

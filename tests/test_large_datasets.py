@@ -101,7 +101,7 @@ def test_one_more_test_clip_scores_one_clip_and_workers_give_the_same_scores(mon
 def test_methods_train_on_all_devices_and_the_tables_follow_them():
     change(
         train={"earlier_phases": [], "steps": 1, "batch_size": 2},
-        tables={"methods": ["vid2vid", "pix2pix_hd"], "from_train": False},
+        tables={"methods": ["vid2vid", "pix2pix_hd"]},
         evaluate={"pairs": 1},
     )
     run("smoke", *in_order(["tables"]))

@@ -164,7 +164,7 @@ class MethodJobs(JobKind):
         shared = _select_keys(_clips_and_splits(self.clips), keys)
         for method, seed in product(tables.methods, tables.seeds):
             start: Inputs = {name: models[name] for name in self.entry.models_for(method, seed)}
-            if tables.from_train and params.continues_frames(method):
+            if params.continues_frames(method):
                 start["first_frame"] = self.entry.synthesize.first_frame
             if method == "custom":
                 start |= self._custom_inputs()
@@ -180,10 +180,8 @@ class MethodJobs(JobKind):
 
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
         method, seed = inputs["method"], inputs["seed"]
-        own = {"method": method, "seed": seed}
-        if self.entry.tables.from_train:
-            own["models"] = {read: self.upstream.folders[read] for read in self.entry.models_for(method, seed)}
-        return self._shared_arguments | own
+        models = {read: self.upstream.folders[read] for read in self.entry.models_for(method, seed)}
+        return self._shared_arguments | {"method": method, "seed": seed, "models": models}
 
 
 class DatasetJob(JobKind):

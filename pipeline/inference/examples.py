@@ -80,13 +80,9 @@ def from_dataset(dataset: str, kind: MapKind, split: str = "test") -> ExampleMap
     p = load(paths.PARAMS).entry(dataset).train
     length = min(FRAMES, MAX_PIXELS // still[..., 0].size) if p.refiner else FRAMES
     read = maps.read(maps.usable_frames(len(maps))[:length] or range(1))
-    augmentation = p.augmentation
     added = {}
     if kind.palette and kind.has(InstanceCondition):  # a model is best at the objects that its training has added
-        choice: objects.Choice = (
-            "whole_among_largest" if augmentation.add_things and not augmentation.whole_things else "whole"
-        )
-        added = objects.find_in_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette, choice)
+        added = objects.find_in_clips(clips, names, partial(Maps.of_clip, dataset), kind.palette)
     added.pop("rgb", None)
     return ExampleMaps(
         {condition.name: read[condition.name] for condition in kind},

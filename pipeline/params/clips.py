@@ -121,11 +121,8 @@ class Clips(Section):
     """A clip is left out if more than this share of its frames repeat the one before, or if it shows one image for
     most of its length. `left_out.csv` lists them. null = all are kept."""
     storage: Literal["lossless", "video"] = "lossless"
-    """`video` stores the frames as H.264, in less than a tenth of the space. They lose a little colour detail, and are
-    slower to read. Maps are extracted from the decoded frames, and ground truth stays exact."""
-    video_format: Literal[1, 2] = 1
-    """The rules of `storage: video`. 1 = all clips are stored as video that exports can copy.
-    2 = only training clips are, and test clips stay lossless. It is faster, and allows odd sizes."""
+    """`video` stores training frames as H.264, in less than a tenth of the space. They lose a little colour detail,
+    and are slower to read. Maps are extracted from the decoded frames. Test clips and ground truth stay exact."""
     fit_to_shots: bool = False
     """Choose the clips when the shots of a video are known. Test frames come from its last shots that fill a clip, and
     at least half of the usable frames stay for training. Short shots get shorter clips, down to 10 frames."""
@@ -143,12 +140,10 @@ class Clips(Section):
     `vid2vid run --recompute clips` removes it."""
 
     not_in_key = frozenset({"max_left_out", "filters", "keep_older"})
-    retired = frozenset({"statistics"})
+    retired = frozenset({"statistics", "video_format"})
 
-    def video_format_of(self, split: str) -> int | None:
-        """Returns the format in which the clips of this split are stored as video, or None if they are lossless."""
-        is_video = self.storage == "video" and (self.video_format == 1 or split == "train")
-        return self.video_format if is_video else None
+    def stores_video(self, split: str) -> bool:
+        return self.storage == "video" and split == "train"
 
     def may_leave_out(self, bad: int, total: int) -> bool:
         return bad < total and (bad - 1) / total < self.max_left_out
@@ -157,12 +152,6 @@ class Clips(Section):
     def _clips_do_not_overlap(self) -> Clips:
         if self.stride is not None and self.stride < self.frames:
             raise ValueError(f"stride is {self.stride}, less than frames: clips must not overlap")
-        return self
-
-    @model_validator(mode="after")
-    def _video_has_an_even_size(self) -> Clips:
-        if self.storage == "video" and self.video_format == 1 and (self.width % 2 or self.height % 2):
-            raise ValueError(f"storage is video, which needs an even width and height, not {self.width}x{self.height}")
         return self
 
     @model_validator(mode="after")

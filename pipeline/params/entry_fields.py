@@ -90,7 +90,7 @@ class Entry(Section):
         is_trained = (method, seed) == (self.trained_method, self.train.seed) and is_comparable
         has_first_frames = results.continues_frames(method) and self.synthesize.first_frame == "image_generator"
         taken = {"train": is_trained, "train_image_generator": has_first_frames}
-        return [stage for stage in taken if taken[stage] and self.tables.from_train]
+        return [stage for stage in taken if taken[stage]]
 
     @field_validator("tables")
     @classmethod
@@ -98,8 +98,7 @@ class Entry(Section):
         train = others.data.get("train")  # None if it is wrong
         if not train:
             return tables
-        tables = tables.with_custom(train.generator.kind.runs_user_code)
-        return tables.with_first_seed(train.seed) if tables.from_train else tables
+        return tables.with_custom(train.generator.kind.runs_user_code).with_first_seed(train.seed)
 
 
 SECTION_NAMES = tuple(name for name in Entry.model_fields if name != "recompute")

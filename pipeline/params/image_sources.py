@@ -91,8 +91,6 @@ class Frames(OwnFiles):
     """Cut off black bars that all frames of a sequence have."""
     skip_fades: bool = False
     """Leave out empty frames, fades from and to them, and title cards."""
-    skip_controls: bool = True
-    """Leave out folders such as depth/ and normals/ that are maps of other folders. `footage` replaces this guess."""
     masks: bool = False
     """Whether `labels` has a black-and-white mask for each class of a frame, in place of one label image."""
     background: Annotated[int, Field(ge=0, le=254)] | None = None

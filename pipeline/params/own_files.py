@@ -35,7 +35,8 @@ class OwnFiles(Section):
 
     footage: Patterns = []  # noqa: RUF012  # pydantic copies it
     """Patterns of the files in `path` that are footage, such as `'{name}_src.mp4'` or `'{name}/rgb/{frame}.png'`.
-    One that begins with `!` leaves files out. Without any, all videos or images are footage."""
+    One that begins with `!` leaves files out. Without any, all videos or images are footage, except those that are
+    named like maps of others, such as X_depth.mp4 or pose/X.mp4 beside X.mp4."""
     maps: dict[str, Patterns] = {}  # noqa: RUF012
     """Patterns of the files of each given map, such as `{depth: '{name}_depth.npz'}`. `{name}` pairs them with their
     footage. They are never footage themselves, also if `extra_maps` does not use them."""
@@ -53,6 +54,7 @@ class OwnFiles(Section):
 
     retired = frozenset(
         {"reading", "accurate_colours", "ignore_flashes", "caption_tables", "restore_bars", "same_person"}
+        | {"cut_at_gaps", "skip_controls"}
     )
 
     @model_validator(mode="after")

@@ -22,14 +22,14 @@ class SegmentationModel(Section):
     """The network that labels the frames of a dataset, and its training."""
 
     not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every"})
+    retired = frozenset({"join_kinds"})
 
     architecture: Literal[FineArchitecture, "dinov2", "efficientnet_lite0", DeepLabArchitecture] | None
     """DeepLabV3 takes hours on a GPU. The others train a small head on frozen networks, in a minute.
     `fine` and `fine_dinov2` use only `backbone_weights`, `enlarge`, `max_side`, `label_every`, `scale_range`,
     `balance` and `seed`.
-    Without any labels, `dinov2` finds the parts of the scene. Of the settings below, it uses `label_every`, `parts`,
-    `join_kinds` and `balance`. null = no model, for datasets with given labels. Then `evaluate` does not compute the
-    mIoU."""
+    Without any labels, `dinov2` finds the parts of the scene. Of the settings below, it uses `label_every`, `parts`
+    and `balance`. null = no model, for datasets with given labels. Then `evaluate` does not compute the mIoU."""
     pretrained_weights: str | None = None
     """A finished model that replaces `architecture` and the training: OWNER/MODEL@COMMIT on the Hugging Face hub, or a
     folder that `save_pretrained` of transformers has written. Only its classes that occur in the dataset are used."""
@@ -47,9 +47,6 @@ class SegmentationModel(Section):
     parts: Few = 16
     """The number of parts that `dinov2` finds if there are no labels.
     Cars, people and other objects that it knows come in addition."""
-    join_kinds: bool = False
-    """Whether kinds of objects that look alike in the footage, such as a cup that is also taken for a bottle, become
-    one class."""
     crop: Size | None
     """Size of the training images in pixels, before `enlarge`; null = the stored size."""
     scale_range: Annotated[list[PositiveFloat], Field(min_length=2, max_length=2), Ascending]
@@ -130,12 +127,12 @@ class Segmentation(AnnotatedMap):
 
 
 class Instances(AnnotatedMap):
+    retired = frozenset({"match_synonyms"})
+
     min_pixels: Count
     """Objects with fewer pixels are ignored."""
     batch_size: Count
     """Frames per batch."""
-    match_synonyms: bool = False
-    """Whether Mask R-CNN's classes match those of the palette in any spelling, and by synonyms: `Car`, `Pedestrian`."""
 
 
 class OpticalFlow(OptionalBackend):
@@ -169,16 +166,13 @@ class Gaps(Map):
 
 
 class Pose(Gaps):
+    retired = frozenset({"track_hands", "skip_confirmed"})
+
     people: Few | Literal["all"]
     """Number of people to keep, starting with the main person.
     `all`: also everybody else who is found in 4 successive frames, up to 255 in a clip."""
     skeleton: Literal["openpose", "dwpose"] = "openpose"
     """How exported videos draw poses. It is stored with the poses; `export-dataset --skeleton` chooses another."""
-    track_hands: bool = False
-    """For both MediaPipe backends: search for a lost hand where it was in the neighbouring frames, and bridge
-    remaining gaps of up to 0.2 s, with the score 0.4."""
-    skip_confirmed: bool = False
-    """For `detr_mediapipe`: while DETR only confirms the tracked people, run it every 0.8 s (8 to 32 frames)."""
     batch_size: Count
     """Frames per batch."""
 

@@ -307,7 +307,7 @@ overlays:
   other_trainer, dense_labels:
     segmentation_model: {architecture: null}
   diffusion:
-    clips: {storage: video, video_format: 1, skip_short: true}  # exports copy these files
+    clips: {storage: video, skip_short: true}
   diffusion, person:
     pose: {skeleton: dwpose}
   diffusion, not given_instances:  # instances have no control video, and no other map needs optical flow

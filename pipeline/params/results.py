@@ -88,16 +88,15 @@ def continues_frames(method: str) -> bool:
 class Tables(Section):
     """The comparison of `make tables`."""
 
+    retired = frozenset({"from_train"})
+
     methods: list[MethodName]
     """`custom` is the generator of `train.generator.file`. It is compared whenever there is one, also if not listed."""
     seeds: Annotated[list[CountOrZero], Field(min_length=1)]
-    """Each method is trained once with each of these random seeds."""
+    """Each method is trained once with each of these random seeds. `train.seed` replaces the first one, and
+    vid2vid with that seed is the model of the stage `train`."""
     long_frames: Count
     """Test clips with this many frames or more are scored in their own table."""
-    from_train: bool = False
-    """With true, `train.seed` replaces the first seed, and vid2vid with it is the model of the stage `train`.
-    Videos begin as `synthesize.first_frame` says. With false, vid2vid is retrained, and begins with real frames
-    if `train.start_from_nothing` is 0."""
 
     def with_custom(self, has_custom: bool) -> Tables:
         others = [method for method in self.methods if method != "custom"]

@@ -29,6 +29,8 @@ NO_WARPING = {"warping": False, "blend": "foreground_last", "mask": "soft"}
 class Augmentation(Section):
     """Random changes. All frames, maps and optical flow of a sequence are changed in the same way."""
 
+    retired = frozenset({"whole_things"})
+
     flip: Fraction
     """Probability of a horizontal flip; must be 0 for poses."""
     scale_range: Annotated[list[Annotated[float, Field(ge=1, le=10)]], Field(min_length=2, max_length=2), Ascending]
@@ -43,9 +45,6 @@ class Augmentation(Section):
     add_things: Annotated[int, Field(ge=0, le=100)] = 0
     """Each sequence gets up to this many of the cars, people and other objects that `vid2vid play` can add.
     Needs `instances`."""
-    whole_things: bool = False
-    """Whether only objects are added that are surely whole.
-    With false, `vid2vid play` may have fewer objects to offer."""
     drop_edges: Fraction = 0.0
     """Probability of leaving out the edges inside of a class, for datasets with labels and edges.
     The model then also knows what an object looks like that somebody has drawn with `vid2vid play`."""
@@ -97,6 +96,7 @@ class Train(PhaseSettings):
     """Settings of the last phase, and those that all phases share."""
 
     not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every", "checkpointing"})
+    retired = frozenset({"ema_debias"})
 
     generator: Generator
     refiner: RefinerTraining | None = None
@@ -166,8 +166,6 @@ class Train(PhaseSettings):
     augmentation: Augmentation
     ema_decay: Annotated[float, Field(ge=0, lt=1)]
     """The result is an exponential moving average of the generator's weights with this decay; 0 = no average."""
-    ema_debias: bool = False
-    """Correct the average for its start, as Adam does. false = the first step keeps a share of `ema_decay ** steps`."""
     validation: TrainingValidation
     checkpoints: Checkpoints
     save_every: Count
@@ -288,8 +286,6 @@ class Train(PhaseSettings):
         fields = super().key_fields() | {"compile": False}  # it changes results only by rounding
         if not self.initial_weights:
             fields.pop("initial_channels", None)
-        if not self.ema_decay:
-            fields.pop("ema_debias", None)
         fields["losses"] = {name: loss.key_fields() for name, loss in self.losses.items() if loss.weight}
         if not fields["losses"]:
             del fields["losses"]

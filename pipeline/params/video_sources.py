@@ -40,11 +40,6 @@ class VideoFiles(SequenceLimits, OwnFiles):
     """Cut off black bars that all frames of a file have. Portraits and cut-out people get them back."""
     skip_fades: bool = False
     """Leave out empty frames, fades from and to them, and title cards."""
-    cut_at_gaps: bool = True
-    """A gap of more than half a second in the timestamps ends a shot. false = repeated frames fill it."""
-    skip_controls: bool = True
-    """Leave out videos that are maps, such as X_depth.mp4 or pose/X.mp4 beside X.mp4, and those that a table names.
-    A pattern in `footage` replaces this guess, unless it is `{name}.*`."""
     single_pass: bool = False
     """Let the decoder shrink the frames. It is faster, and gives slightly different pixels.
     `vid2vid new` sets it for footage that it does not read whole."""

@@ -15,7 +15,6 @@ The class of an object is its most frequent label.
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from functools import partial
 from typing import Literal
 
 import cv2
@@ -46,20 +45,18 @@ def combine(
     min_pixels: int,
     margin: int,
     rest: Literal["none", "components"],
-    match_synonyms: bool = False,
 ) -> Objects:
     """Returns the objects of a frame, from a detector's masks and the labels, by the steps at the top of this file."""
     instance = np.zeros(label.shape, np.uint16)
-    allowed = partial(allowed_labels, palette=palette, match_synonyms=match_synonyms)
     kept: dict[int, Mask] = {}
     for mask in sorted(masks, key=lambda mask: -mask.score):
-        pixels = mask.pixels & np.isin(label, allowed(mask.name))
+        pixels = mask.pixels & np.isin(label, allowed_labels(mask.name, palette))
         free = pixels & (instance == 0)
         if np.count_nonzero(free) >= max(min_pixels, np.count_nonzero(pixels) / 2):
             kept[len(kept) + 1] = mask
             instance[free] = len(kept)
     if kept and margin:
-        _grow(instance, label, {number: allowed(mask.name) for number, mask in kept.items()}, margin)
+        _grow(instance, label, {number: allowed_labels(mask.name, palette) for number, mask in kept.items()}, margin)
     things = {
         n: DetectedObject(int(np.bincount(label[instance == n]).argmax()), mask.score) for n, mask in kept.items()
     }

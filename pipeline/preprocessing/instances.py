@@ -26,9 +26,7 @@ def run_clip(clips: Path, segmentation: Path, optical_flow: Path, p: params.Inst
     flow = arrays.reading(optical_flow / "optical_flow.zip")
     palette = palettes.Palette(**labels.attributes["palette"])
     p = _source_maps.settings_for_clip(p, clips)
-    find: Find = backends.load(
-        p, clips=clips, palette=palette, min_pixels=p.min_pixels, match_synonyms=p.match_synonyms, device=context.device
-    )
+    find: Find = backends.load(p, clips=clips, palette=palette, min_pixels=p.min_pixels, device=context.device)
     tracker = InstanceTracker()
     if context.carried is not None:
         tracker = context.carried.setdefault("tracker", tracker)

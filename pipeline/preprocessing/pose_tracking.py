@@ -57,9 +57,7 @@ class Detections:
 
 
 def detect(clips: Path, p: params.Pose, context: StageContext) -> Detections:
-    poses: Poses = backends.load(
-        p, clips=clips, device=context.device, track_hands=p.track_hands, skip_confirmed=p.skip_confirmed
-    )
+    poses: Poses = backends.load(p, clips=clips, device=context.device)
     frames = arrays.reading(clips / "frames.zip")
     height, width = frames["rgb"].shape[1:3]
     detections: list[list[DetectedPerson]] = []

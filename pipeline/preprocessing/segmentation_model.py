@@ -44,7 +44,7 @@ def _without_ground_truth(clips: Path, own_labels: Path | None, p: params.Segmen
         return patch_model.from_labels(*labelled_pictures(own_labels), p.balance, device)
     if p.pretrained_weights:
         return pretrained_model.from_frames(p.pretrained_weights, clips, device)
-    return patch_model.from_frames(clips, p.parts, p.balance, device, join_kinds=p.join_kinds, max_side=p.max_side)
+    return patch_model.from_frames(clips, p.parts, p.balance, device, max_side=p.max_side)
 
 
 def _select_frames(

@@ -26,7 +26,7 @@ SAMPLES = 20
 
 def choose(settings: Sections, source: params.Source, task: Task, choices: Choices, num_frames: int) -> Sections:
     """Returns the changes to `settings` that give the storage. `num_frames`: those of all clips."""
-    if choices.for_diffusion:  # its recipe stores video that the export can copy
+    if choices.for_diffusion:  # its recipe stores video
         return {"clips": {"storage": choices.storage}} if choices.storage else {}
     is_large = num_frames * settings["clips"]["width"] * settings["clips"]["height"] * RGB_BYTES > MANY_BYTES
     # The target of a pair must not get artefacts that its input lacks.

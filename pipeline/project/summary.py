@@ -223,7 +223,7 @@ def _clip_lines(entry: params.Entry, planned: Mapping[str, Planned]) -> Lines:
     p, count = entry.clips, sum(split == "train" for split, _ in clips)
     about = "about " if p.fit_to_shots else ""
     yield "training", f"{about}{with_unit(count, 'clip')} of {p.frames} frames, at {p.width}x{p.height}"
-    if p.video_format_of("train") == 2:
+    if p.storage == "video":
         yield "", "stored as video, and test clips without loss: see --storage"
     if p.keep_rest and p.max_repeated is not None:
         yield "", "fewer if some are frozen: see clips.max_repeated"

@@ -13,7 +13,6 @@ from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.runtime.progress import notice
 from pipeline.runtime.tuning import Tuning
 from pipeline.training import networks, own_losses
 from pipeline.training.devices import Devices
@@ -22,9 +21,6 @@ from pipeline.training.muon import Muon
 from pipeline.training.objectives import FrameObjective, OwnObjective
 from pipeline.training.own_optimizer import OwnScheduler, keep_initial_rates
 from pipeline.training.trainer import Trainer
-
-MAX_FIRST_STEP_SHARE = 0.02
-"""Largest share of a moving average that may come from the first step, without a notice."""
 
 OPTIMIZERS = {"adam": torch.optim.Adam, "muon": Muon}
 BETAS = 0.5, 0.999
@@ -120,7 +116,7 @@ def _build_trainer(
     devices.average_gradients(discriminators.parameters())
     if p.compile is True and not generator.is_replayable:  # replayable generators are compiled in parts
         generator.compile()
-    average = MovingAverage(generator, p.ema_decay, debias=p.ema_debias) if p.ema_decay else None
+    average = MovingAverage(generator, p.ema_decay) if p.ema_decay else None
     optimizer, scheduler = _generator_optimizer(generator, p)
     optimizers = {"generator": optimizer}
     if discriminators:
@@ -156,13 +152,3 @@ def _generator_optimizer(
         keep_initial_rates(optimizer)
         return optimizer, None
     return optimizer, OwnScheduler(scheduler, optimizer)
-
-
-def warn_of_slow_average(p: params.Train) -> None:
-    """Warns if the moving average of the generator or the refiner would keep much of its first step."""
-    for steps in (min(p.generator_steps, p.last_step), p.last_step - p.generator_steps):
-        if steps > 0 and not p.ema_debias and (share := p.ema_decay**steps) > MAX_FIRST_STEP_SHARE:
-            notice(
-                f"train.ema_decay is {p.ema_decay}, too high for {steps} steps: "
-                f"{share:.0%} of the result will be the weights of the first step, unless train.ema_debias is true"
-            )

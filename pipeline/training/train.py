@@ -34,7 +34,6 @@ from pipeline.training.phase_cache import PhaseCache, saved_step
 from pipeline.training.phase_tuning import PhaseTuner
 from pipeline.training.rehearsal import Rehearsal, trial_settings
 from pipeline.training.saved_steps import SavedStep
-from pipeline.training.setup import warn_of_slow_average
 from pipeline.training.training_state import TrainingState
 from pipeline.training.windows import Windows
 
@@ -59,7 +58,6 @@ def run(
     For a trial, see rehearsal.py.
     """
     data = TrainingData.read(clips, maps, optical_flow, dataset, p.validation)
-    warn_of_slow_average(p)
     is_trial = context.trial is not None
     settings = trial_settings(p, int(data.training["num_frames"].max())) if is_trial else p
     devices = Devices(context.device)

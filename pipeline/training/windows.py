@@ -199,9 +199,8 @@ class Windows(Dataset[Window]):
         """The objects that are added."""
         if not (self.p.augmentation.add_things and self.kind.palette and self.kind.has(InstanceCondition)):
             return []
-        choice: objects.Choice = "whole" if self.p.augmentation.whole_things else "largest"
         return crop_objects(
-            objects.find_in_clips(self.clips, list(self.index["clip"]), self.maps.for_clip, self.kind.palette, choice)
+            objects.find_in_clips(self.clips, list(self.index["clip"]), self.maps.for_clip, self.kind.palette)
         )
 
     def _guidance(self, excerpt: Excerpt, frames: list[int]) -> Tensor:

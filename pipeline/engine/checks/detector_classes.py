@@ -2,7 +2,7 @@
 
 from contextlib import suppress
 
-from pipeline.errors import InputError, format_names
+from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.palettes import Palette
 from pipeline.io.palettes.class_names import CONFUSED_LABELS, allowed_labels
@@ -17,16 +17,7 @@ def warn_of_dropped_masks(dataset: str, all_params: Params) -> None:
         return
     from pipeline.preprocessing.backends.instances.torchvision_maskrcnn import NAMES  # imports torch
 
-    possible, matched = (
-        {id_ for name in NAMES for id_ in allowed_labels(name, palette, match_synonyms=setting)}
-        for setting in (True, entry.instances.match_synonyms)
-    )
-    if dropped := [palette.names()[id_] for id_ in sorted(possible - matched)]:
-        notice(
-            f"warning: Mask R-CNN's masks of {format_names(dropped)} are dropped, because it names these classes "
-            f"differently: set datasets.{dataset}.instances.match_synonyms to true, which retrains the model"
-        )
-    elif not possible:
+    if not any(allowed_labels(name, palette) for name in NAMES):
         notice(
             f"warning: no countable class of {dataset} is a COCO class, so the masks of a pretrained Mask R-CNN are "
             "dropped: use names such as car and person in the palette, and give them `thing: true`"

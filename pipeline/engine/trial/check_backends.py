@@ -97,8 +97,7 @@ def _write_clip(trial: Trial, sequence: SourceSequence) -> None:
     folder.mkdir()
     crop = {"picture": footage.picture, "boxes": boxes if footage.crop else None}
     attributes = about | {"split": "train", "crop": crop}
-    video_format = entry.clips.video_format_of("train")
-    labelled = clip_files.write(fitted, folder / CLIP, footage, attributes, video_format=video_format)
+    labelled = clip_files.write(fitted, folder / CLIP, footage, attributes, as_video=entry.clips.stores_video("train"))
     if footage.write_more:
         footage.write_more(folder / CLIP, frames, False)
     size = {"num_frames": len(frames), "height": entry.clips.height, "width": entry.clips.width}

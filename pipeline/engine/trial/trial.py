@@ -70,7 +70,7 @@ class Trial:
         self.dataset, self.all_params, self.folder = dataset, all_params, folder
         first_files = {plan.sequence.name: plan.sequence.files[0] for plan in plans if plan.sequence.files}
         captioned = captions.with_own_captions(self.entry.source, first_files, files)
-        splits_differ = self.entry.clips.video_format_of("train") != self.entry.clips.video_format_of("test")
+        splits_differ = self.entry.clips.storage == "video"
         self.frames = FrameCounts(plans, folder / "clips", self.entry.report.clips, captioned, splits_differ)
         self.outputs: dict[str, Path] = {}
         """The folder of each stage that has succeeded, or that has a stand-in."""

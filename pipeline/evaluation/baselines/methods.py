@@ -139,13 +139,13 @@ def run(
     p: params.Train,
     videos: params.Synthesize,
     context: TrainingContext,
+    models: dict[str, Path],
     model_type: ModelType = "maps",
-    models: dict[str, Path] | None = None,
     generator: params.Generator | None = None,
 ) -> None:
     """Writes the trained networks, and a folder with the video of each test clip unless the method predicts frames.
 
-    `models`: the outputs of the trainings that it takes, by stage. None without `tables.from_train`.
+    `models`: the outputs of the trainings that it takes, by stage.
     `generator`: the settings of the method `custom`. `p` has the built-in generator.
     """
     chosen = METHODS[method]
@@ -157,19 +157,18 @@ def run(
             f"tables.methods: {method} is the same as vid2vid here, because `train` does not use this part: remove it"
         )
     p = p.for_comparison().model_copy(update={"seed": seed})
-    taken = models or {}
     is_main = torchrun.this_process().rank == 0
-    if "train" not in taken:
+    if "train" not in models:
         trained_method = generator.kind.method if generator else "vid2vid"
-        if models is not None and (method, seed) == (trained_method, full.seed) and is_main:
+        if (method, seed) == (trained_method, full.seed) and is_main:
             notice(TRAINED_AGAIN)
         of_method = replace(context, title=method, phases=None)
         train.run(clips, maps, optical_flow, dataset, p, context=of_method, network=chosen.network)
     elif is_main:
-        _link_generator(taken["train"], context.out)
+        _link_generator(models["train"], context.out)
     if chosen.predicts:
         return
-    if models is None or not params.continues_frames(method):
+    if not params.continues_frames(method):
         # Only a model that did not learn to begin a video gets real frames. COVST takes no past frames at all.
         videos = videos.model_copy(update={"first_frame": "itself" if p.start_from_nothing else "given"})
 
@@ -178,7 +177,7 @@ def run(
             clips / clip,
             maps.for_clip(clip),
             train=trained,
-            train_image_generator=taken.get("train_image_generator", trained),
+            train_image_generator=models.get("train_image_generator", trained),
             p=videos,
             context=replace(context, out=out),
             real_flow=optical_flow / clip if chosen.network.sees_real_flow else None,

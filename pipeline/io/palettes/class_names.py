@@ -41,12 +41,9 @@ def closest_class(name: str, palette: Palette) -> Class | None:
     return next(iter(matches), closest_class(general, palette) if dash else None)
 
 
-def allowed_labels(name: str, palette: Palette, *, match_synonyms: bool = False) -> list[int]:
+def allowed_labels(name: str, palette: Palette) -> list[int]:
     """Returns the label ids that a detected object of this class may have."""
-    names = CONFUSED_WITH.get(name, (name,))
-    if not match_synonyms:
-        return [c.id for c in palette.classes if c.thing and c.name in names]
-    wanted = {*map(canonical, names)}
+    wanted = {*map(canonical, CONFUSED_WITH.get(name, (name,)))}
     return [c.id for c in palette.classes if c.thing and wanted & _detected_as(c.name)]
 
 

@@ -3,8 +3,7 @@
 An index says where each frame is in the file. So a window is read without parsing the file, and damage is noticed
 although the decoder would hide it.
 
-Format 1 converts frames with swscale. Format 2 also takes a decoder's planes, and converts with yuv420.py, which is
-five times as fast.
+Format 2 takes RGB frames or a decoder's planes, and is converted with yuv420.py. Format 1 is only read, with swscale.
 """
 
 import threading
@@ -33,8 +32,8 @@ from pipeline.runtime.progress import heartbeat
 CRF = 13
 PRESET = "ultrafast"
 """At this quality, slower presets save few bytes, and their files take three times as long to decode."""
-GROUPS = {1: 8, 2: 4}
-"""The distance between keyframes in each format. Training reads single frames, which costs those before them."""
+GROUP = 4
+"""The distance between keyframes. Training reads single frames, which costs those before them."""
 EXACT = ACCURATE | Interpolation.BITEXACT
 """With these flags, FFmpeg's conversion of colours does not depend on the processor."""
 TO_YUV = Interpolation.LANCZOS | EXACT
@@ -45,12 +44,12 @@ AppendFrame = Callable[[Picture | Yuv420], None]
 
 
 @contextmanager
-def writing(path: Path, rate: Fraction, index: dict[str, Any], *, format: int = 1) -> Iterator[AppendFrame]:
+def writing(path: Path, rate: Fraction, index: dict[str, Any]) -> Iterator[AppendFrame]:
     """Yields a function that appends a frame of a clip. If the first is a decoder's planes, the file gets their matrix.
 
     At the end, `index` gets the JSON values that `StoredVideo` needs.
     """
-    x264 = {"preset": PRESET, "g": str(GROUPS[format])}
+    x264 = {"preset": PRESET, "g": str(GROUP)}
     encode: AppendFrame | None = None
     size: Sequence[int] = ()
     with ExitStack() as stack:
@@ -66,7 +65,7 @@ def writing(path: Path, rate: Fraction, index: dict[str, Any], *, format: int = 
             encode(frame)
 
         yield append
-    index |= _build_index(path, size, format)
+    index |= _build_index(path, size)
 
 
 @contextmanager
@@ -102,18 +101,18 @@ def encoding_frames(
         yield append
 
 
-def _build_index(path: Path, size: Sequence[int], format: int) -> dict[str, Any]:
+def _build_index(path: Path, size: Sequence[int]) -> dict[str, Any]:
     """A packet is a frame: its offset, size and CRC-32. `size`: the height and width without padding."""
     with av.open(str(path.absolute())) as container:
         stream: Any = container.streams.video[0]
         packets = [packet for packet in container.demux(stream) if packet.size]
-        assert all(packet.is_keyframe for packet in packets[:: GROUPS[format]])
+        assert all(packet.is_keyframe for packet in packets[::GROUP])
         return {
             "file": path.name,
             "sha256": file_sha256(path),
             "shape": [len(packets), *size, 3],
-            "group": GROUPS[format],
-            **({"format": format} if format > 1 else {}),
+            "group": GROUP,
+            "format": 2,
             "extradata": stream.codec_context.extradata.hex(),
             "packets": [[packet.pos, packet.size, zlib.crc32(packet)] for packet in packets],
         }

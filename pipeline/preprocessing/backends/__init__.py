@@ -10,8 +10,6 @@ clips               folder of the clip: frames.zip, and the maps of the raw data
 segmentation_model  folder of the stage segmentation_model (segmentation only)
 palette             palette of the labels (instances only)
 min_pixels          smaller objects are left out (instances only)
-match_synonyms      the setting of this name (instances only)
-track_hands         the setting of this name; also skip_confirmed (pose only)
 given, bar          the files beside the footage, and the title of a progress bar (extra_maps only)
 device              "cpu" or "cuda"
 

@@ -21,8 +21,7 @@ FOLDER = Path(__file__).parent
 
 PASSED_BY_STAGE = {
     "segmentation": ("segmentation_model",),
-    "instances": ("palette", "min_pixels", "match_synonyms"),
-    "pose": ("track_hands", "skip_confirmed"),
+    "instances": ("palette", "min_pixels"),
     "extra_maps": ("given", "bar", "carried"),
 }
 """Besides `clips` and `device`."""

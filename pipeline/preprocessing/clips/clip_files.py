@@ -32,11 +32,11 @@ def write(
     footage: Footage,
     made_by: dict[str, Any],
     *,
-    video_format: int | None = None,
+    as_video: bool = False,
 ) -> int:
     """Writes all files to the new folder `folder`. Returns the number of frames with labels.
 
-    `video_format`: see `stored.writing`. Without a format, frames are lossless.
+    `as_video`: see `stored.writing`. Otherwise, frames are lossless.
     """
     folder.mkdir()
     known: dict[str, list[int]] = {name: [] for name in FILES}  # numbers of the frames that have this ground truth
@@ -58,7 +58,7 @@ def write(
             )
             for name in files
         }
-        frames_writer = _writing_frames(folder, footage, dict(made_by), video_format=video_format)
+        frames_writer = _writing_frames(folder, footage, dict(made_by), as_video=as_video)
         append_frame = stack.enter_context(frames_writer)
         for t, frame in enumerate(frames):
             append_frame(frame.planes or frame.rgb)
@@ -93,12 +93,12 @@ def _append_optical_flow(writer: arrays.Writer, frame: SourceFrame, t: int) -> N
 
 @contextmanager
 def _writing_frames(
-    folder: Path, footage: Footage, attributes: dict[str, Any], *, video_format: int | None
+    folder: Path, footage: Footage, attributes: dict[str, Any], *, as_video: bool
 ) -> Iterator[Callable[[Any], None]]:
     with arrays.writing(folder / "frames.zip", attributes) as writer:
-        if video_format:
+        if as_video:
             rate, index = Fraction(footage.frames_per_second), attributes.setdefault("video", {})
-            with stored.writing(folder / VIDEO, rate, index, format=video_format) as append:
+            with stored.writing(folder / VIDEO, rate, index) as append:
                 yield append
         else:
             yield partial(writer.append, "rgb")

@@ -66,7 +66,7 @@ class FootageWriter:
             shutil.rmtree(folder)
             return row | {"reason": frozen}
         self._store_extras(row, clip, first)
-        if p.video_format_of(split):  # another encoder gives other frames, which need maps of their own
+        if p.stores_video(split):  # another encoder gives other frames, which need maps of their own
             video = file_sha256(folder / clip_files.VIDEO)
             row["key"] = key_of({"item": self.made_by["key"], "clip": row["clip"], "video": video})
         upscaling = _upscaling(first, p, sequence.name, boxes[0] if boxes else None)
@@ -91,7 +91,7 @@ class FootageWriter:
             self.out / row["clip"],
             footage,
             attributes,
-            video_format=p.video_format_of(row["split"]),
+            as_video=p.stores_video(row["split"]),
         )
         return labelled, meter
 

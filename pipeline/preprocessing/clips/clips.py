@@ -30,8 +30,6 @@ COLUMNS = ["clip", "split", "sequence", "first_frame", "frames_per_second", "num
 
 WRITING = "writing clips"
 PART_ROWS = "rows.json"
-YUV_FORMAT = 2
-"""The `clips.video_format` that stores the decoder's YUV planes, so that its frames need no conversion to RGB."""
 
 
 def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context: StageContext) -> None:
@@ -110,7 +108,7 @@ def _numbers_in_file(footage: Footage, frames: list[int]) -> list[int]:
 
 def _count_leading_yuv_frames(planned: Planned, p: params.Clips) -> int:
     """Counts the used frames that are stored as YUV. They come first, because training clips precede test clips."""
-    yuv_clips = [(split, frames) for split, frames in planned if p.video_format_of(split) == YUV_FORMAT]
+    yuv_clips = [(split, frames) for split, frames in planned if p.stores_video(split)]
     return len(_used_frames(yuv_clips))
 
 

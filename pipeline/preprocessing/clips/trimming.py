@@ -218,7 +218,7 @@ def _end_of_rise(contrast: Float[np.ndarray, " t"], start: int) -> int:
 
 def parameters(source: params.VideoFiles | params.Frames) -> SequenceParameters:
     """Returns the parameters for trimming. Settings that are off are left out, so that they change no keys."""
-    flags = ("cut_bars", "skip_fades", "cut_at_gaps", "single_pass")
+    flags = ("cut_bars", "skip_fades", "single_pass")
     return copy_settings(source, {name for name in flags if getattr(source, name, False)})
 
 
@@ -256,14 +256,11 @@ def apply_trim(footage: Footage, sequence: SourceSequence, trim: Trim | None) ->
 
 
 def drop_gap_frames(footage: Footage, sequence: SourceSequence, in_gaps: Sequence[int]) -> Footage:
-    """Leaves out the frames that only fill a gap in the timestamps, if the parameters of the sequence say so."""
+    """Leaves out the frames that only fill a gap in the timestamps."""
     if not in_gaps:
         return footage
-    where = f"{sequence.name}: nothing was recorded for frames {format_frames([*in_gaps], most=10)}"
-    if not sequence.parameters.get("cut_at_gaps"):
-        notice(f"warning: {where}, so they repeat others; source.cut_at_gaps: true ends the shot there")
-        return footage
-    notice(f"{where}, so the shot ends there; source.cut_at_gaps: false fills the gap")
+    frames = format_frames([*in_gaps], most=10)
+    notice(f"{sequence.name}: nothing was recorded for frames {frames}, so the shot ends there")
     return keep_frames(footage, ~np.isin(footage.numbers or range(footage.num_frames), in_gaps))
 
 

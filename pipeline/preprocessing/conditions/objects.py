@@ -5,7 +5,6 @@ Trainings add them, too.
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from pathlib import Path
-from typing import Literal
 
 import numpy as np
 
@@ -16,52 +15,45 @@ from pipeline.preprocessing.conditions.whole_objects import ObjectInFrame, list_
 
 CLIPS = 24
 """At most this many training clips are searched for objects."""
-FRAMES = 3
-"""This many frames of each excerpt are searched, unless whole objects are wanted."""
 LEAST_EXCERPTS = 8
 """If there are fewer clips, they are searched in several places."""
-MORE_FRAMES = 144
+FRAMES = 144
 """About this many frames in all are searched for whole objects: a juggler is seldom free of the ball."""
 MAX_PER_CLASS = 3
 """Maximum number of objects of a class. A short training learns few objects better than many."""
 
-Choice = Literal["largest", "whole", "whole_among_largest"]
-"""`largest` also takes fragments of objects, as trainings without `whole_things` do. `whole` takes only whole objects.
-`whole_among_largest` takes those of `largest` that are whole."""
-
 
 def find_in_clips(
-    clips: Path, names: Sequence[str], maps_of: Callable[[str], Maps], palette: Palette, choice: Choice
+    clips: Path, names: Sequence[str], maps_of: Callable[[str], Maps], palette: Palette
 ) -> dict[str, np.ndarray]:
-    """Searches the clips with these names for objects: see `choose`. The result also has their colours, `rgb`."""
+    """Searches the clips with these names for whole objects: see `choose`. The result also has their colours, `rgb`."""
     used = [names[n] for n in _evenly_spaced(len(names), CLIPS)]
     excerpts = -(-LEAST_EXCERPTS // max(1, len(used)))  # rounded up
-    length = MORE_FRAMES // max(1, excerpts * len(used)) if choice == "whole" else FRAMES
+    length = FRAMES // max(1, excerpts * len(used))
     return choose(
         (excerpt for name in used for excerpt in _excerpts(clips / name, maps_of(name), excerpts, length)),
         palette,
-        choice=choice,
+        only_whole=True,
     )
 
 
 def choose(
-    clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int = MAX_PER_CLASS, choice: Choice = "largest"
+    clips: Iterable[dict[str, np.ndarray]], palette: Palette, each: int = MAX_PER_CLASS, *, only_whole: bool = False
 ) -> dict[str, np.ndarray]:
     """Returns maps with one object in each frame. `clips` has the maps of some frames of each clip.
 
-    To choose whole objects, the maps need `rgb`. The largest whole object comes first.
+    With `only_whole`, the maps need `rgb`, and the largest object comes first. Otherwise, fragments are taken, too.
     """
     seen = [obj for excerpt, maps in enumerate(clips) for obj in list_objects(maps, excerpt, palette)]
     chosen = list[ObjectInFrame]()
     for label in dict.fromkeys(obj.label for obj in seen if obj.is_single):
         same = [obj for obj in seen if obj.label == label]
-        single = sorted((obj for obj in same if obj.is_single), key=lambda obj: -obj.area * (1 - obj.touched))
-        best = _first_per_excerpt(single)[:each]
-        if choice == "largest":
-            chosen += best
+        if only_whole:
+            chosen += select_distinct(select_whole(same), each)
         else:
-            chosen += select_distinct([obj for obj in select_whole(same) if choice == "whole" or obj in best], each)
-    if choice != "largest":
+            single = sorted((obj for obj in same if obj.is_single), key=lambda obj: -obj.area * (1 - obj.touched))
+            chosen += _first_per_excerpt(single)[:each]
+    if only_whole:
         chosen.sort(key=lambda obj: -obj.area)
     maps = [obj.alone() for obj in chosen]
     return {name: np.stack([object_maps[name] for object_maps in maps]) for name in maps[0]} if maps else {}

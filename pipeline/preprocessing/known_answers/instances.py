@@ -96,7 +96,7 @@ def _labels_in_detr_boxes(rgb: Picture, label: np.ndarray, palette: Palette) -> 
             left, top, right, bottom = box.clip(0).round().astype(int)
             inside = np.s_[top:bottom, left:right]
             mask = np.zeros(label.shape, bool)
-            allowed = allowed_labels(class_names()[scores.argmax()], palette, match_synonyms=True)
+            allowed = allowed_labels(class_names()[scores.argmax()], palette)
             mask[inside] = np.isin(label[inside], allowed)
             if _iou(_corners(mask), box.reshape(2, 2)) >= LEAST_AGREEMENT:
                 yield mask

@@ -43,12 +43,10 @@ def from_labels(
     return Segmenter.linear(backbone, palette, fit_classifier(features, shares, balance))
 
 
-def from_frames(
-    clips: Path, count: int, balance: float, device: str, *, join_kinds: bool = False, max_side: int | None = None
-) -> Segmenter:
+def from_frames(clips: Path, count: int, balance: float, device: str, *, max_side: int | None = None) -> Segmenter:
     """Fits a model to about `count` regions of the scene, and to the objects that DETR knows.
 
-    `join_kinds`: see kinds.py. `max_side`: see `segmentation_model.max_side`.
+    `max_side`: see `segmentation_model.max_side`.
     """
     backbone, find_outlines = PatchFeatures().to(device), OutlineFinder(device)
     features: list[Tensor] = []
@@ -65,11 +63,9 @@ def from_frames(
         shown.append(cv2.resize(rgb, size[::-1], interpolation=cv2.INTER_AREA))
         outlines.append(find_outlines(rgb, size))
     stacked = torch.stack(features).cpu()
-    if join_kinds:
-        outlines = kinds.join_similar_kinds(outlines, stacked)
+    outlines = kinds.join_similar_kinds(outlines, stacked)
     scene = scene_regions.label_scene(stacked, views, np.stack(shown), outlines, count)
-    if join_kinds:
-        scene = kinds.relabel_missed_objects(scene, stacked)
+    scene = kinds.relabel_missed_objects(scene, stacked)
     palette = _palette(scene, np.stack(shown))
     shares = label_shares(scene.label, palette.learned, _size(features[0], CELLS))
     # more examples of outlines

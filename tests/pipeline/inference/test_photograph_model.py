@@ -77,10 +77,7 @@ def test_a_head_that_leaves_the_frame_is_noticed(photograph, moved, driver, expe
 @pytest.mark.parametrize(
     ("changes", "remedy"),
     [
-        (
-            {"pose": {"backend": "densepose", "track_hands": False, "skip_confirmed": False}},
-            "detr_mediapipe or openpose",
-        ),
+        ({"pose": {"backend": "densepose"}}, "detr_mediapipe or openpose"),
         ({"pose": {"people": 2}}, "set pose.people to 1"),
         ({"edges": {"backend": "canny"}}, "remove the other maps"),
         ({"pose": {"backend": None}, "edges": {"backend": "face_sketch"}}, "set edges.face_only to true"),
@@ -112,7 +109,7 @@ def test_from_new_to_an_exported_model(project, monkeypatch, capsys, task, stage
     assert "add --reference" in capsys.readouterr().out
     add_dataset(task, "mine", "--reference")
     changes = {"train": {"step_share": 0.001, "generator": {"width": 8}}, "evaluate": {"pairs": 1}}
-    changes |= {"pose": {"backend": "mediapipe", "skip_confirmed": False}} if task == "person" else {}
+    changes |= {"pose": {"backend": "mediapipe"}} if task == "person" else {}
     change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"mine": changes}})
     assert run("mine", "evaluate") == 0
     assert_windows_depend_only_on_the_step(stage)

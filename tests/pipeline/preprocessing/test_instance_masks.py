@@ -72,13 +72,11 @@ def test_regions_without_a_mask_can_become_objects():
 def test_classes_of_detectors_match_the_classes_of_palettes(palette, class_, names):
     found = palettes.load(palette)
     assert {found.names()[id_] for id_ in allowed_labels(class_, found)} == names
-    assert allowed_labels(class_, found, match_synonyms=True) == allowed_labels(class_, found)
 
 
 @pytest.mark.parametrize(("name", "detected"), [("Car", "car"), ("Pedestrian", "person"), ("VAN", "truck")])
-@pytest.mark.parametrize("match_synonyms", [False, True])
-def test_masks_match_other_spellings_only_with_the_setting(name, detected, match_synonyms):
+def test_masks_match_other_spellings(name, detected):
     palette, pixels = class_lists.palette_from_names([name], ""), box(2, 2, 6, 4)
-    options = {"min_pixels": 1, "margin": 1, "rest": "none", "match_synonyms": match_synonyms}
+    options = {"min_pixels": 1, "margin": 1, "rest": "none"}
     objects = combine([Mask(pixels, detected, 0.9)], pixels.astype(np.uint8), palette=palette, **options)
-    np.testing.assert_array_equal(objects.instance, pixels & match_synonyms)
+    np.testing.assert_array_equal(objects.instance, pixels)

@@ -51,7 +51,6 @@ def test_new_repeats_no_default(options):
     entry = new(options)
     assert [*repeated_defaults(written(), yaml_file.read(paths.PARAMS))] == []
     assert written()["segmentation"]["weights_from"] == "x" and written()["evaluate"] == {}
-    assert entry.clips.video_format == (1 if "diffusion" in options else 2)
     assert (entry.clips.max_repeated is None) == bool(entry.application)
 
 

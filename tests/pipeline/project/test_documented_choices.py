@@ -15,7 +15,6 @@ pytestmark = pytest.mark.slow
 RESULTS = Path(__file__).parents[3] / "docs/results.md"
 SMALL, LARGE = (208, 120), (848, 480)
 NOT_TRAINING = dict.fromkeys(("source", "synthesize", "evaluate", "tables", "quality_page"), True)
-NOT_TRAINING["train"] = {"ema_debias"}  # it only matters for trainings that are shorter than the recipes
 
 
 def scene(size):

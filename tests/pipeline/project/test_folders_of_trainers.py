@@ -46,10 +46,8 @@ def test_a_table_gives_captions_and_controls(capsys):
     for footage in ([], ["{name}.*"]):
         build("x", {"source": {"footage": footage, "maps": {}}})
         assert captions() == {"a": "007", "b": "corrected"}
-    build("x", {"source": {"footage": [], "skip_controls": False}})
-    assert captions() == {"a": "007", "a_depth": "", "b": "corrected", "c": ""}
-    printed = capsys.readouterr().err
-    assert "taken for footage: a_depth.mp4, c.mp4" in printed
+    build("x", {"source": {"footage": ["{name}.mp4"]}})
+    assert captions() == {"a": "007", "a_depth": "", "b": "corrected"}
 
 
 def test_unused_tables_are_named(capsys):

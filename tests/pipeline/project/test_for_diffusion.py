@@ -19,7 +19,6 @@ from pipeline.errors import InputError
 from pipeline.io import arrays, manifest
 from pipeline.io.store import Store
 from pipeline.io.video import decoding, stored
-from pipeline.io.video.display import BT709
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
 from pipeline.project import storage
@@ -103,10 +102,12 @@ def test_the_printed_command_makes_a_data_set_of_the_other_videos(capsys):
 def test_the_export_has_the_stored_file_and_warns_of_older_colours(capsys, monkeypatch, is_old):
     write("a", pan(9))
     new(SMALL)
-    with monkeypatch.context() as older:
-        if is_old:
-            older.setattr("pipeline.io.video.stored.BT601", BT709)
-        build("x", {})
+    if is_old:  # format 1, in the footage's BT.709
+        build_index = stored._build_index
+        monkeypatch.setattr(stored, "_build_index", lambda *arguments: build_index(*arguments) | {"format": 1})
+    else:  # RGB frames are stored in BT.601
+        monkeypatch.setattr("pipeline.preprocessing.clips.clips._count_leading_yuv_frames", lambda *_: 0)
+    build("x", {})
     main(["export-dataset", "x", "out", "--for", "diffusion"])
     assert Path("out/train/video/a_000000.mp4").read_bytes() == (CLIPS / "a_000000/frames.mp4").read_bytes()
     assert ("`vid2vid run x --recompute clips`" in capsys.readouterr().out) == is_old

@@ -104,7 +104,7 @@ def test_bad_lists_are_rejected(name, text, problem):
         class_lists.load(name)
 
 
-def test_mapillary_names_its_classes_and_older_settings_get_a_warning(capsys):
+def test_mapillary_names_its_classes_and_mask_rcnn_knows_them(capsys):
     write_pairs("training/images/{}.jpg", "training/v2.0/labels/{}.png")
     names = [name.title() for name in streets.NAMES.tolist()]
     labels = [{"readable": name, "color": [9, 9, n // 2], "instances": n > 3} for n, name in enumerate(names)]
@@ -112,11 +112,9 @@ def test_mapillary_names_its_classes_and_older_settings_get_a_warning(capsys):
     palette = palettes.load(new(STILLS).source.palette)
     assert ([*palette.names().values()], palette.things) == (names, [4, 5])
 
-    for setting in ({"backend": "torchvision_maskrcnn"}, {"match_synonyms": False}):
-        assert "dropped" not in capsys.readouterr().err
-        change_params(paths.PARAMS, {"datasets": {"x": {"instances": setting}}})
-        driver.dry_run([driver.Target("instances", "x")])
-    assert "masks of Person, Car are dropped" in capsys.readouterr().err
+    change_params(paths.PARAMS, {"datasets": {"x": {"instances": {"backend": "torchvision_maskrcnn"}}}})
+    driver.dry_run([driver.Target("instances", "x")])
+    assert "dropped" not in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(

@@ -93,7 +93,7 @@ def test_test_frames_come_from_before_the_credits():
 def test_large_footage_is_stored_as_video_unless_it_is_asked_to_be_lossless(monkeypatch):
     write("a", pan(60))
     monkeypatch.setattr(storage, "MANY_BYTES", 1000)
-    assert new(EDGES).clips.video_format_of("train") == 2
+    assert new(EDGES).clips.stores_video("train")
     main(["new", "raw", "--name", "y", *EDGES.split(), "--storage", "lossless"])
     assert load(paths.PARAMS).entry("y").clips.storage == "lossless"
 

@@ -124,10 +124,6 @@ def test_the_result_is_the_moving_average_of_the_weights(folder):
     plain = folder.train("plain", steps=3, checkpoints={"every": 1, "keep": 3})
     assert pd.read_csv(paths.losses(plain))["step"].tolist() == [2, 3]  # the last row has the mean of fewer steps
     first, *later = [load_file(path / "generator.safetensors") for path in sorted(paths.checkpoints(plain).iterdir())]
-    expected = first
-    for step in later:
-        expected = {name: 0.75 * expected[name] + 0.25 * step[name] for name in expected}
-    torch.testing.assert_close(weights(folder.train("older", steps=3, ema_decay=0.75, ema_debias=False)), expected)
     debiased = {name: (9 * first[name] + 12 * later[0][name] + 16 * later[1][name]) / 37 for name in first}
     torch.testing.assert_close(weights(folder.train("average", steps=3, ema_decay=0.75)), debiased)
 

@@ -30,7 +30,6 @@ def build(
     score: Fraction,
     margin: CountOrZero,
     rest: Literal["none", "components"],
-    match_synonyms: bool = False,
     shortest_side: Pixels | None = None,
 ) -> Find:
     """Loads the network, and returns a function that combines its masks with the labels.
@@ -40,9 +39,7 @@ def build(
     `score`: detections with a lower score are ignored. `margin`, `rest`: see pipeline/preprocessing/instance_masks.py.
     `shortest_side`: frames are resized so that their shorter side has this many pixels; null = the value in `config`.
     """
-    objects = partial(
-        combine, palette=palette, min_pixels=min_pixels, margin=margin, rest=rest, match_synonyms=match_synonyms
-    )
+    objects = partial(combine, palette=palette, min_pixels=min_pixels, margin=margin, rest=rest)
     predictor = load_once(_load, path_of(weights), config, score, shortest_side, device)
 
     def find(rgb: UInt8[np.ndarray, "b h w 3"], labels: UInt8[np.ndarray, "b h w"]) -> list[Objects]:

@@ -32,7 +32,6 @@ def build(
     score: Fraction,
     margin: CountOrZero,
     rest: Literal["none", "components"],
-    match_synonyms: bool = False,
 ) -> Find:
     """Loads the network, and returns a function that combines its masks with the labels.
 
@@ -42,9 +41,7 @@ def build(
     `score`: detections with a lower score are ignored.
     `margin`, `rest`: see pipeline/preprocessing/instance_masks.py.
     """
-    objects = partial(
-        combine, palette=palette, min_pixels=min_pixels, margin=margin, rest=rest, match_synonyms=match_synonyms
-    )
+    objects = partial(combine, palette=palette, min_pixels=min_pixels, margin=margin, rest=rest)
     network = load_once(_torchvision.load, path_of(weights), architecture, (shortest_side, longest_side), score, device)
 
     def find(rgb: UInt8[np.ndarray, "b h w 3"], labels: UInt8[np.ndarray, "b h w"]) -> list[Objects]:

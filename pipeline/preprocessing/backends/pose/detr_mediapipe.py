@@ -11,7 +11,7 @@ from jaxtyping import Float32, UInt8
 from torch.nn import functional as F
 from torchvision.ops import box_convert
 
-from pipeline.io.recording import DEFAULT_RATE
+from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.backends.pose import Person, Poses, _hand_tracking, mediapipe
 from pipeline.preprocessing.backends.pose._box_tracking import follow_people
 from pipeline.preprocessing.segmenter import outlines
@@ -25,31 +25,26 @@ WEIGHTS = ("mediapipe-*", "detr-resnet-50")
 DETR_PIXELS = 400 * 712
 """DETR sees frames of this area. Its time grows with the area, and with less it misses distant people."""
 CONFIRM_SECONDS = 0.8
-"""DETR's interval with `pose.skip_confirmed`. It is under a second, because DETR may miss a person who enters."""
+"""DETR's interval while it only confirms the tracked people. It is under a second, because somebody may enter."""
 
 _detr = cached_network(outlines.load_detr)
 
 
-def build(device: str, clips: Path | None = None, track_hands: bool = False, skip_confirmed: bool = False) -> Poses:
+def build(device: str, clips: Path | None = None) -> Poses:
     """Returns the poses of a clip, which it reads ahead. A camera has no `clips`, and gets MediaPipe alone."""
     if clips is None:
         return mediapipe.build()
-    find = partial(in_shot, device=device, track_hands=track_hands, skip_confirmed=skip_confirmed)
-    return mediapipe.read_ahead(clips, find)
+    return mediapipe.read_ahead(clips, partial(with_tracked_hands, device=device))
 
 
-def in_shot(
-    frames: Iterable[UInt8[np.ndarray, "h w 3"]],
-    device: str,
-    *,
-    frames_per_second: float = DEFAULT_RATE,
-    track_hands: bool = False,
-    skip_confirmed: bool = False,
-) -> Iterator[list[Person]]:
-    """Yields the people in each frame of a shot."""
-    stride = int(CONFIRM_SECONDS * frames_per_second) if skip_confirmed else 0
-    find = partial(follow_people, detect=partial(person_boxes, device=device), confirmed_stride=stride)
-    return _hand_tracking.track_hands(frames, find, frames_per_second) if track_hands else find(frames)
+def in_shot(frames: Iterable[Picture], device: str, confirmed_stride: int = 0) -> Iterator[list[Person]]:
+    """Yields the people in each frame of a shot. `confirmed_stride`: see `follow_people`."""
+    return follow_people(frames, partial(person_boxes, device=device), confirmed_stride)
+
+
+def with_tracked_hands(frames: Iterable[Picture], frames_per_second: float, device: str) -> Iterator[list[Person]]:
+    find = partial(in_shot, device=device, confirmed_stride=int(CONFIRM_SECONDS * frames_per_second))
+    return _hand_tracking.track_hands(frames, find, frames_per_second)
 
 
 def person_boxes(rgb: UInt8[np.ndarray, "h w 3"], device: str) -> Float32[np.ndarray, "n 5"]:

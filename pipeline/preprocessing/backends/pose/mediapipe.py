@@ -16,21 +16,21 @@ from pipeline.vision.body_tracking import People
 WEIGHTS = ("mediapipe-*",)
 
 
-def build(clips: Path | None = None, track_hands: bool = False) -> Poses:
+def build(clips: Path | None = None) -> Poses:
     """Returns the poses of a clip. A camera has no `clips`, so its hands cannot be tracked backwards."""
-    if track_hands and clips:
-        return read_ahead(clips, partial(in_shot, track_hands=True))
+    if clips:
+        return read_ahead(clips, with_tracked_hands)
     people = People()
     return Poses(lambda batch: [_find(people, rgb) for rgb in batch], keypoints=True, surface=False)
 
 
-def in_shot(
-    frames: Iterable[Picture], *, frames_per_second: float = DEFAULT_RATE, track_hands: bool = False
-) -> Iterator[list[Person]]:
+def in_shot(frames: Iterable[Picture]) -> Iterator[list[Person]]:
     """Yields the people in each frame of a shot."""
-    if track_hands:
-        return _hand_tracking.track_hands(frames, in_shot, frames_per_second)
     return map(partial(_find, People()), frames)
+
+
+def with_tracked_hands(frames: Iterable[Picture], frames_per_second: float) -> Iterator[list[Person]]:
+    return _hand_tracking.track_hands(frames, in_shot, frames_per_second)
 
 
 def _find(people: People, rgb: Picture) -> list[Person]:

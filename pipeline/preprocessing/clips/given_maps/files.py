@@ -29,7 +29,7 @@ def find_all_maps(
     files: Sequence[str],
 ) -> dict[str, MapsOfSequences]:
     """Returns all maps that the source has."""
-    guessed_names = finding.find_map_names(files) if source.skip_controls and not source.footage else []
+    guessed_names = [] if source.footage else finding.find_map_names(files)
     maps = {
         map_name: find_map_files(map_name, source, sequences, root, files)
         for map_name in dict.fromkeys([CONTROL, *source.maps, *guessed_names])

@@ -104,7 +104,7 @@ def group_by_sequence(source: params.Frames, files: list[str]) -> tuple[Groups, 
     if source.footage:
         images, labels = _group_by_patterns(source, files)
     else:
-        images, labels = _group_by_folder(source, finding.drop_map_folders(files) if source.skip_controls else files)
+        images, labels = _group_by_folder(source, finding.drop_map_folders(files))
         if not images:  # source.frames names a folder of maps
             images, labels = _group_by_folder(source, files)
     return _divide_by_lists(source, files, images, labels) if source.divide_by_lists else (images, labels)

@@ -48,8 +48,6 @@ class SequenceParameters(TypedDict, total=False):
     # Video files: videos and faceforensics.
     stated_rate: float
     """`source.frames_per_second`, for a stream that stores no rate."""
-    cut_at_gaps: bool
-    """Flag: a gap in the timestamps ends a shot."""
     single_pass: bool
     """Flag: the decoder may shrink the frames."""
 

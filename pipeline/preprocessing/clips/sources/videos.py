@@ -101,7 +101,7 @@ def open_sequence(
 def _keep_usable_frames(
     whole: Footage, sequence: SourceSequence, properties: video.VideoProperties, trim: Trim | None
 ) -> Footage:
-    """Leaves out bars, fades, gaps, and frames outside of `frame_range`, as far as the parameters ask for it."""
+    """Leaves out gaps, and the bars, fades and frames outside of `frame_range` that the parameters ask for."""
     footage = trimming.apply_trim(whole, sequence, trim)
     footage = trimming.drop_gap_frames(footage, sequence, properties.in_gaps)
     return trimming.keep_frame_range(footage, sequence.parameters.get("frame_range"))
@@ -226,17 +226,11 @@ def footage_files(source: params.VideoFiles, files: list[str]) -> list[str]:
     videos = filter_videos(root, [file for file in own if not file.startswith("/")])
     listed = video_tables.read(root, files)
     notice_all(f"warning: {problem}" for problem in listed.problems)
-    if source.footage and not (source.footage == ALL_FILES and source.skip_controls):
+    if source.footage not in ([], ALL_FILES):
         return [file for file in videos if file not in listed.controls]
     controls, doubtful = control_videos.find_controls(videos, listed.controls, listed.captions)
-    if controls and not source.skip_controls:
-        notice(f"warning: {root}: without source.skip_controls, maps are taken for footage: {format_names(controls)}")
-    if not source.skip_controls:
-        return videos
     if controls:
-        notice(
-            f"{root}: taken for maps, not for footage, as source.skip_controls says: {format_names(controls, most=3)}"
-        )
+        notice(f"{root}: taken for maps, unless source.footage names them: {format_names(controls, most=3)}")
     if doubtful and len(videos) > 1 and not source.footage:
         notice(f"{root}: these videos are named like maps, but are used as footage: {format_names(doubtful)}")
     left_out = set(controls)

@@ -26,8 +26,7 @@ def photograph(project):
     """Also copies the model, and makes it skip DETR, which takes seconds for each image."""
     shutil.copytree(PHOTOGRAPH.folder / "exported", "model")
     file = Path("model/finding.json")
-    settings = file.read_text().replace("detr_mediapipe", "mediapipe")
-    file.write_text(settings.replace('"skip_confirmed": true', '"skip_confirmed": false'))
+    file.write_text(file.read_text().replace("detr_mediapipe", "mediapipe"))
     rgb = next(iter(vid2vid.read_video(PHOTOGRAPH.folder / "footage/person/test/b.mp4")))
     visualize.save(Path("photo.png"), rgb)
     return rgb

@@ -99,8 +99,9 @@ def test_options_may_have_numbers_as_keys(repository):
 @pytest.mark.slow
 def test_a_loss_that_is_edited_after_planning_is_not_used():
     change(losses={"a": NOISE})
-    change_params(paths.PARAMS, {"datasets": {"base": {"tables": {"from_train": False, "methods": ["vid2vid"]}}}})
-    job = first_job("methods")
+    change_params(paths.PARAMS, {"datasets": {"base": {"tables": {"methods": ["vid2vid"], "seeds": [0, 1]}}}})
+    run("base", "train")
+    job = plan(STAGES["methods"], "base", load(paths.PARAMS), Store(paths.store())).jobs[-1]
     Path("noise.py").write_text(Path("noise.py").read_text().replace("mean", "sum"))
     assert worker.compute(job).problem == "noise.py was edited during the run: run again"
     assert not job.is_stored() and not job.store.unfinished()

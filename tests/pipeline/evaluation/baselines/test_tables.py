@@ -76,5 +76,6 @@ def test_an_ablation_of_a_part_that_is_not_used_is_refused(tmp_path):
             seed=1,
             p=smoke.train,
             videos=smoke.synthesize,
+            models={},
             context=TrainingContext(tmp_path, work=tmp_path, watch=tmp_path),
         )

@@ -72,13 +72,6 @@ def test_vid2vid_is_trained_once_and_no_method_gets_a_real_frame(mine):
 
 
 @pytest.mark.slow
-def test_a_stored_entry_trains_for_itself_and_begins_with_real_frames(mine):
-    change({"tables": {"from_train": False, "methods": ["vid2vid"], "seeds": [1]}})
-    assert trainings_up_to("methods") == ["vid2vid"]
-    assert video("methods", "vid2vid-1").attributes["given_frames"] == 2
-
-
-@pytest.mark.slow
 def test_the_model_and_its_export_begin_as_the_stage_does(mine, project):
     trainings_up_to("synthesize")
     maps, expected = Maps.of_clip("mine", CLIP).read(range(8)), video("synthesize")["rgb"][:]
@@ -90,11 +83,11 @@ def test_the_model_and_its_export_begin_as_the_stage_does(mine, project):
 
 @pytest.mark.parametrize(("seeds", "expected"), [([1], [8]), ([1, 2], [8, 2]), ([7, 8], [8, 7])])
 def test_the_first_seed_is_that_of_the_training(seeds, expected):
-    settings = {"datasets.smoke.tables": {"from_train": True, "seeds": seeds}, "datasets.smoke.train.seed": 8}
+    settings = {"datasets.smoke.tables": {"seeds": seeds}, "datasets.smoke.train.seed": 8}
     assert changed(settings).entry("smoke").tables.seeds == expected
 
 
 def test_a_model_that_began_with_other_weights_is_not_compared():
-    all_params = changed({"tables.from_train": True})
+    all_params = changed({})
     assert all_params.entry("smoke").models_for("vid2vid", 0) == ["train"]
     assert all_params.entry("sample-street").models_for("vid2vid", 0) == []

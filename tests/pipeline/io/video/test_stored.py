@@ -22,7 +22,7 @@ COLOURS = [(255, 0, 0), (0, 255, 0), (0, 0, 255), (40, 160, 60)]
 
 def write(folder, rgb):
     footage = Footage(iter(()), len(rgb), "16/1")
-    clip_files.write(map(SourceFrame, rgb), folder, footage, {"a": 1}, video_format=1)
+    clip_files.write(map(SourceFrame, rgb), folder, footage, {"a": 1}, as_video=True)
     return arrays.reading(folder / "frames.zip")
 
 
@@ -35,7 +35,8 @@ def test_frames_are_close_to_the_original_and_those_of_any_player(tmp_path):
     clip = write(tmp_path / "a", pan(19))
     assert (clip.names(), clip["rgb"].shape, clip.attributes) == (["rgb"], (19, 48, 96, 3), {"a": 1})
     assert cv2.PSNR(clip["rgb"][:].ravel(), pan(19).ravel()) > 38
-    np.testing.assert_allclose(clip["rgb"][:].astype(int), list(video.frames(tmp_path / "a/frames.mp4")), atol=1)
+    played = list(video.frames(tmp_path / "a/frames.mp4"))
+    np.testing.assert_allclose(clip["rgb"][:].astype(int), played, atol=4)  # FFmpeg interpolates chroma bicubically
 
 
 def test_old_and_new_readers_get_pure_colours(tmp_path):

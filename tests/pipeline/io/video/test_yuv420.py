@@ -1,4 +1,4 @@
-"""Training clips of `clips.video_format: 2`, from the decoder's planes and from RGB."""
+"""Training clips of `clips.storage: video`, from the decoder's planes and from RGB."""
 
 import hashlib
 from fractions import Fraction
@@ -67,9 +67,7 @@ def test_a_clip_shows_what_a_player_shows(tmp_path, options, scale, matrix):
     write_video(tmp_path / "a.mp4", **options)
     shown = [*video.frames(tmp_path / "a.mp4")]
     height, width = (int(scale * side) for side in shown[0].shape[:2])
-    p = CLIPS.model_copy(
-        update={"width": width, "height": height, "frames": 6, "stride": None, "storage": "video", "video_format": 2}
-    )
+    p = CLIPS.model_copy(update={"width": width, "height": height, "frames": 6, "stride": None, "storage": "video"})
     parameters = {"test_frames": 0, "frames_per_second": None, "scene_threshold": None}
     sequence = SourceSequence("a", "videos", ("a.mp4",), parameters | {"single_pass": True})
     run_sequence(sequence, tmp_path, p, StageContext(tmp_path, made_by={"key": ""}))
@@ -88,7 +86,7 @@ def test_frames_of_one_clip_may_differ_in_their_matrix(tmp_path):
     )
     planes = [Yuv420(luma, blue, red, matrix) for matrix in (BT709, BT601)]
     expected = [one.rgb(slice(0, 16), slice(0, 16)) for one in planes]
-    with stored.writing(tmp_path / "a.mp4", Fraction(25), {}, format=2) as append:
+    with stored.writing(tmp_path / "a.mp4", Fraction(25), {}) as append:
         for frame in (*planes, *expected):
             append(frame)
     np.testing.assert_allclose(np.array([*video.frames(tmp_path / "a.mp4")], int), 2 * expected, atol=3)

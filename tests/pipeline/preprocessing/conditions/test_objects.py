@@ -65,13 +65,11 @@ def kitchen(t: int) -> dict[str, np.ndarray]:
     return {**found, "rgb": np.where(instance == 1, 250, 10).astype(np.uint8)[None, ..., None].repeat(3, axis=-1)}
 
 
-@pytest.mark.parametrize(
-    ("choice", "areas"), [("largest", [172] * 3 + [60] * 3), ("whole", [14 * 11, 12 * 9]), ("whole_among_largest", [])]
-)
-def test_only_whole_objects_are_offered_and_the_largest_first(choice, areas):
-    found = objects.choose(map(kitchen, range(8)), KITCHEN, choice=choice)
+@pytest.mark.parametrize(("only_whole", "areas"), [(False, [172] * 3 + [60] * 3), (True, [14 * 11, 12 * 9])])
+def test_only_whole_objects_are_offered_and_the_largest_first(only_whole, areas):
+    found = objects.choose(map(kitchen, range(8)), KITCHEN, only_whole=only_whole)
     assert [(one > 0).sum() for one in found.get("instance", ())] == areas
 
 
 def test_a_object_that_is_hardly_ever_seen_is_not_offered():
-    assert objects.choose([kitchen(7)], KITCHEN, choice="whole") == {}
+    assert objects.choose([kitchen(7)], KITCHEN, only_whole=True) == {}

@@ -214,9 +214,7 @@ def test_cuts_in_videos(tmp_path):
 def test_colours_are_accurate_and_only_true_flags_are_in_the_key(tmp_path, retired):
     encode(tmp_path / "a.mp4", numbered(20))
     (sequence,) = find_sequences(source(path=str(tmp_path), **retired), ["a.mp4"])
-    common = {"test_frames": 0, "frames_per_second": None, "scene_threshold": None}
-    assert sequence.parameters == common | {"cut_at_gaps": True}
-    assert find_sequences(source(path=str(tmp_path), cut_at_gaps=False), ["a.mp4"])[0].parameters == common
+    assert sequence.parameters == {"test_frames": 0, "frames_per_second": None, "scene_threshold": None}
     read = [frame.rgb for frame in open_sequence(sequence, tmp_path).frames]
     assert np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=True)))
     assert not np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=False)))
