@@ -5,6 +5,7 @@ from beartype.roar import BeartypeCallHintViolation
 from jaxtyping import UInt8
 
 from pipeline.evaluation.frame_metrics import squared_error
+from pipeline.io.store import walk_entries
 from pipeline.runtime import hashing
 from tests import type_checks
 from vid2vid_apps.edit.grade import LUT
@@ -22,7 +23,7 @@ def test_wrong_types_and_shapes_are_refused():
 
 def test_generators_are_checked_when_they_are_called():
     with pytest.raises(BeartypeCallHintViolation):
-        hashing.keys_with([], "number", [1])
+        walk_entries([])
 
 
 def test_local_functions_share_a_check_but_not_their_variables():

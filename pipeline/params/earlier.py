@@ -11,7 +11,7 @@ from pipeline.params.edits import REFINED_ACTIONS, Thing
 
 REMOVED = {
     "source": "reading accurate_colours ignore_flashes caption_tables restore_bars same_person natural_order "
-    "cut_at_gaps use_numbers skip_controls",
+    "cut_at_gaps skip_controls",
     "clips": "statistics keep_older video_format",
     "segmentation_model": "join_kinds",
     "instances": "match_synonyms",

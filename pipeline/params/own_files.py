@@ -35,7 +35,8 @@ class OwnFiles(Section):
 
     footage: Patterns = []  # noqa: RUF012  # pydantic copies it
     """Patterns of the files in `path` that are footage, such as `'{name}_src.mp4'` or `'{name}/rgb/{frame}.png'`.
-    One that begins with `!` leaves files out. Without any, all videos or images are footage."""
+    One that begins with `!` leaves files out. Without any, all videos or images are footage, except those that are
+    named like maps of others, such as X_depth.mp4 or pose/X.mp4 beside X.mp4."""
     maps: dict[str, Patterns] = {}  # noqa: RUF012
     """Patterns of the files of each given map, such as `{depth: '{name}_depth.npz'}`. `{name}` pairs them with their
     footage. They are never footage themselves, also if `extra_maps` does not use them."""

@@ -45,9 +45,6 @@ class Augmentation(Section):
     add_things: Annotated[int, Field(ge=0, le=100)] = 0
     """Each sequence gets up to this many of the cars, people and other objects that `vid2vid play` can add.
     Needs `instances`."""
-    whole_things: bool = False
-    """Whether only objects are added that are surely whole.
-    With false, `vid2vid play` may have fewer objects to offer."""
     drop_edges: Fraction = 0.0
     """Probability of leaving out the edges inside of a class, for datasets with labels and edges.
     The model then also knows what an object looks like that somebody has drawn with `vid2vid play`."""
@@ -168,8 +165,6 @@ class Train(PhaseSettings):
     augmentation: Augmentation = Augmentation()
     ema_decay: Annotated[float, Field(ge=0, lt=1)] = 0.0
     """The result is an exponential moving average of the generator's weights with this decay; 0 = no average."""
-    ema_debias: bool = False
-    """Correct the average for its start, as Adam does. false = the first step keeps a share of `ema_decay ** steps`."""
     validation: TrainingValidation = TrainingValidation()
     checkpoints: Checkpoints = Checkpoints()
     save_every: Count = 100
@@ -290,8 +285,6 @@ class Train(PhaseSettings):
         fields = super().key_fields()
         if not self.initial_weights:
             fields.pop("initial_channels", None)
-        if not self.ema_decay:
-            fields.pop("ema_debias", None)
         fields["losses"] = {name: loss.key_fields() for name, loss in self.losses.items() if loss.weight}
         if not fields["losses"]:
             del fields["losses"]
