@@ -118,6 +118,11 @@ class Stage:
         return self.trains_generator and self.per == "dataset"
 
     @property
+    def is_index(self) -> bool:
+        """Whether its results only list their inputs. They are written again after `dvc pull`, under the same key."""
+        return self.per == "split"
+
+    @property
     def clip_by_clip(self) -> bool:
         return self.per in ("sequence", "clip", "caption", "map")
 

@@ -198,7 +198,7 @@ def test_a_copy_of_an_entry_shares_its_adopted_results():
     text = paths.PARAMS.read_text().replace("  typed:\n", "  typed: &typed\n")
     paths.PARAMS.write_text(text.replace("\nmachine:", "\n  heir: {<<: *typed}\nmachine:"))
     main(["scan", "typed"])
-    assert not any(step.missing for step in outdated("heir").values())
+    assert {name: step.missing for name, step in outdated("heir").items() if step.missing} == {}
     before = load(paths.PARAMS).entry("typed")
     recomputing.save_request("clips", [Target("clips", "heir")])
     assert load(paths.PARAMS).entry("typed") == before != load(paths.PARAMS).entry("heir")
@@ -255,6 +255,7 @@ def test_a_clone_gets_the_old_defaults_after_git_has_changed_them(folder, monkey
 
 def test_a_fresh_clone_and_an_older_commit_keep_their_models(folder, monkeypatch):
     in_project()
+    shutil.rmtree("data/begun")
     remote = folder.with_name("remote")
     git = "git -c user.name=test -c user.email=test@example.invalid"
     sh(folder, f"dvc remote add -d store {remote}")

@@ -99,8 +99,10 @@ class StageKeys:
     def choose(self, inputs: Inputs) -> str:
         """Returns the key of a job, or that of the result which `vid2vid update` has adopted for it."""
         key = key_of(self.key_fields(inputs))
-        earlier = self._adopted.get(key)
-        return earlier if earlier and (earlier in self.in_use or self.store.has(earlier, self.stage.files)) else key
+        if not (earlier := self._adopted.get(key)):
+            return key
+        is_there = self.stage.is_index or earlier in self.in_use or self.store.has(earlier, self.stage.files)
+        return earlier if is_there else key
 
     def is_current(self, inputs: Inputs) -> bool:
         """Returns whether the output was made from these inputs and the present settings."""

@@ -76,8 +76,8 @@ class RunRecord:
                 settings = earlier.in_todays_terms(record.settings, is_before_0_18=False)
                 return replace(record, settings=settings, versions=locked_versions(locked, stage.name, dataset))
         hashes = _locked_hashes(locked, dataset)
-        files = dict(hashes.get(stage.name, {}))
-        recompute = int(files.pop(file_hashes.RECOMPUTE, 0))
+        files = {name: sha256 for name, sha256 in hashes.get(stage.name, {}).items() if not name.startswith("--")}
+        recompute = int(hashes.get(stage.name, {}).get(file_hashes.RECOMPUTE, 0))
         settings, versions = locked_settings(locked, stage, dataset), locked_versions(locked, stage.name, dataset)
         record = cls(in_use, settings, None, files, hashes.get(file_hashes.CODE, {}), recompute, versions)
         return record if in_use or settings else None

@@ -12,10 +12,12 @@ from pipeline.runtime.hashing import key_of
 LEADING_TO_MODELS = reachable(["train", "train_image_generator"], lambda name: STAGES[name].reads())
 
 
-def require_kept(plan: StagePlan, missing: list[str]) -> None:
+def require_kept(plan: StagePlan, missing: list[str], *, has_new_inputs: bool = False) -> None:
     """Raises InputError with the command that replaces the model. `missing`: the jobs without a result."""
     stage, dataset = plan.keys.stage, plan.keys.dataset
-    if stage.name in LEADING_TO_MODELS and (problem := _lost(plan, missing) or _outdated_by_release(plan)):
+    if stage.name not in LEADING_TO_MODELS:
+        return
+    if problem := _lost(plan, missing) or (not has_new_inputs and _outdated_by_release(plan)):
         raise InputError(
             f"{stage.name}@{dataset} {problem}. To recompute it, which replaces the model, run "
             f"`vid2vid run {dataset} --recompute {stage.name}`; `vid2vid export` saves the model first"
@@ -28,7 +30,7 @@ def _lost(plan: StagePlan, missing: list[str]) -> str:
     unusable = stage_outputs.unusable_sequences(paths.stage(keys.dataset, keys.stage.name))
     inputs = (plan.inputs[name] for name in missing if plan.chosen[name] not in unusable)
     is_lost = any(stored.get(key_of(keys.for_job(one).key_fields(one))) for one in inputs)
-    return "lacks results of an earlier release: run `dvc pull`" if is_lost else ""
+    return "lacks results of an earlier release: run `dvc pull`" if is_lost and not keys.stage.is_index else ""
 
 
 def _outdated_by_release(plan: StagePlan) -> str:

@@ -193,8 +193,8 @@ class DryRun:
         unusable = stage_outputs.unusable_sequences(target.folder)
         not_stored = (name for name, key in plan.chosen.items() if not self._store.has(key, stage.files))
         missing = {name: plan.inputs[name] for name in not_stored if plan.chosen[name] not in unusable}
-        if not any(earlier.changes for earlier in self._upstream_forecasts(target).values()):
-            kept_models.require_kept(plan, [*missing])
+        has_new_inputs = any(earlier.changes for earlier in self._upstream_forecasts(target).values())
+        kept_models.require_kept(plan, [*missing], has_new_inputs=has_new_inputs)
         last = RunRecord.last(stage, target.dataset, self._store)
         step = StageForecast(
             target, rows, is_outdated=True, changes=changes, missing=missing, keys=plan.keys, record=last

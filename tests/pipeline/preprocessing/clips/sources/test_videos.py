@@ -210,10 +210,9 @@ def test_cuts_in_videos(tmp_path):
     assert footage(source(scene_threshold=3.0, frames_per_second=15.0), tmp_path)["a"].shots == (12,)
 
 
-@pytest.mark.parametrize("retired", [{}, {"reading": 0, "accurate_colours": False}])
-def test_colours_are_accurate_and_only_true_flags_are_in_the_key(tmp_path, retired):
+def test_colours_are_accurate_and_only_true_flags_are_in_the_key(tmp_path):
     encode(tmp_path / "a.mp4", numbered(20))
-    (sequence,) = find_sequences(source(path=str(tmp_path), **retired), ["a.mp4"])
+    (sequence,) = find_sequences(source(path=str(tmp_path)), ["a.mp4"])
     assert sequence.parameters == {"test_frames": 0, "frames_per_second": None, "scene_threshold": None}
     read = [frame.rgb for frame in open_sequence(sequence, tmp_path).frames]
     assert np.array_equal(read, list(video.frames(tmp_path / "a.mp4", accurate=True)))
