@@ -34,7 +34,9 @@ def adopt(dataset: str, all_params: Params) -> set[Target]:
     rows, left = list[Adoption](), set[Target]()
     for stage in STAGES.values():
         last, locked = RunRecord.last(stage, dataset, store), stage_outputs.lock_entry(stage, dataset)
-        if not last or "cache_keys" in (locked_versions(locked, stage.name, dataset) if locked else last.versions):
+        versions = locked_versions(locked, stage.name, dataset) if locked or not last else last.versions
+        has_older_clips = stage.per == "sequence" and versions.get("stage") != stage.version
+        if not last or ("cache_keys" in versions and not has_older_clips):
             continue
         recompute = entry.recompute | {stage.name: last.recompute}
         entry, found = entry.model_copy(update=last.sections(entry) | {"recompute": recompute}), None

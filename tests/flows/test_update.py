@@ -120,6 +120,8 @@ def test_dvc_finds_nothing_to_do_and_a_raised_version_replaces_no_model(folder, 
     monkeypatch.setitem(STAGES, "synthesize", replace(STAGES["synthesize"], version=5))
     assert update.run() == 0
     assert "synthesize@base would run again: its version is 5 (was 4)" in capsys.readouterr().out
+    monkeypatch.setitem(STAGES, "clips", replace(STAGES["clips"], version=STAGES["clips"].version + 1))
+    assert update.run() == 0 and not outdated("base")
     monkeypatch.setitem(STAGES, "edges", replace(STAGES["edges"], version=2))
     assert update.run() == 0
     with pytest.raises(InputError, match="edges@base gives other results in this release.*--recompute edges"):
