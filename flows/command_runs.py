@@ -13,10 +13,9 @@ from prefect.exceptions import Abort, TerminationSignal
 from prefect.settings import temporary_settings
 from prefect.task_runners import ThreadPoolTaskRunner
 
-from flows import connection, environment, tasks
+from flows import connection, driver, environment, tasks
 from flows.reporter import Reporter
 from flows.scheduler import Scheduler, StageEnding
-from pipeline.engine.runner import StageSummary
 from pipeline.engine.targets import Target
 from pipeline.engine.workers.dispatch import Observer
 from pipeline.runtime import progress
@@ -32,10 +31,17 @@ def run_stages(scheduler: Scheduler) -> None:
         scheduler.run()
 
 
-def run_stage(target: Target, run: Callable[[], StageSummary], observer: Observer, own_tags: list[str]) -> None:
-    """Calls `run` in a flow run, unless the server cannot start one."""
-    work = partial(tasks.show_stage, target, lambda: StageEnding.of(run()), observer)
-    _run_as_flow("stage", str(target), own_tags, work)
+def run_stage(target: Target, own_tags: list[str]) -> StageEnding:
+    """Runs the stage in a flow run, or without one if the server cannot start it."""
+    observer, ending = Observer(), Future[StageEnding]()
+
+    def run() -> StageEnding:
+        ending.set_result(StageEnding.of(driver.run_and_report(target, observer)))
+        return ending.result()
+
+    if not _run_as_flow("stage", str(target), own_tags, partial(tasks.show_stage, target, run, observer)):
+        run()
+    return ending.result()
 
 
 def _run_as_flow(

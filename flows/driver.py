@@ -3,6 +3,7 @@
 A dry run finds the stages that are out of date. Workers compute their jobs, and DVC records each finished stage.
 """
 
+import logging
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
@@ -10,10 +11,9 @@ from functools import cached_property, partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from flows import stage as stage_command
 from flows.last_run import LastRun
 from pipeline import paths
-from pipeline.engine import main_scores, raw_scan, versions
+from pipeline.engine import main_scores, raw_scan, run_log, runner, versions
 from pipeline.engine.cache import file_hashes, foreign_files, stage_outputs
 from pipeline.engine.checks import detector_classes, preflight, size_changes
 from pipeline.engine.declaration import Stage
@@ -28,7 +28,8 @@ from pipeline.errors import InputError, with_unit
 from pipeline.io.store import Store
 from pipeline.params.file import GPU_ENTRIES, Params, load
 from pipeline.preprocessing import backends
-from pipeline.project import add_dataset, demos, new_dataset, stage_files, typed_entries
+from pipeline.preprocessing.clips import raw_files
+from pipeline.project import add_dataset, demos, machine, new_dataset, stage_files, typed_entries
 from pipeline.project.create import create_if_missing
 from pipeline.runtime import allocator, log, progress
 
@@ -129,9 +130,9 @@ class PreparedRun:
             return None
         try:
             with self._recorder.recording(target):
-                if skip_if_unused(*target) or (step.is_kept and stage_command.forecast(target).is_kept):
+                if skip_if_unused(*target) or (step.is_kept and forecast(target).is_kept):
                     return None
-                summary = stage_command.run_and_report(target, observer, is_checked=True)
+                summary = run_and_report(target, observer, is_checked=True)
                 if summary.failed:
                     raise _StageFailed
         except _StageFailed:
@@ -142,6 +143,27 @@ class PreparedRun:
 
 class _StageFailed(Exception):
     """Keeps a stage from being recorded."""
+
+
+def run_and_report(target: Target, observer: Observer | None = None, *, is_checked: bool = False) -> StageSummary:
+    """Runs a stage, and prints its summary and its errors. DVC's command and the scheduler hold its locks."""
+    with log.in_stage(str(target)):
+        if STAGES[target.stage].has_checkpoints:
+            machine.warn_of_too_many_threads(load(paths.PARAMS).machine)
+        try:
+            summary = runner.run(*target, observer, is_checked=is_checked)
+        finally:
+            run_log.collect()
+        log.say(summary)
+        if not summary.failed and (page := target.folder / "index.html").is_file():
+            log.say(f"open {page}")
+        if summary.left_out:
+            log.note(f"{target} has left out {with_unit(summary.left_out, 'clip')}", logging.WARNING)
+        for outcome in summary.bad_footage:
+            log.warn(f"left out: {outcome.problem}")
+        if summary.failed:
+            log.error(summary.errors())
+    return summary
 
 
 def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRun:
@@ -256,6 +278,17 @@ def dry_run(
     files = {dataset: raw_scan.list_raw_files(dataset, dry=True) for dataset in datasets}
     _warn_of_stored_results(stages, all_params)
     return DryRun(all_params, files, count_clips=count_clips).steps(stages)
+
+
+def forecast(target: Target) -> StageForecast:
+    """Returns what a run would do at this stage, with the raw files of the last scan."""
+    try:
+        all_params = load(paths.PARAMS)
+        stages = with_upstream([target], all_params)
+        files = {stage.dataset: raw_files.last_scan(stage.dataset) for stage in stages}
+        return DryRun(all_params, files).steps(stages)[-1]
+    except InputError as error:
+        return StageForecast(target, rows=None, is_outdated=True, problem=str(error))
 
 
 def show_dry_run(targets: list[Target], all_params: Params, *, allow_training: bool) -> int:

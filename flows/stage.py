@@ -11,9 +11,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
-from functools import cache, partial
 from itertools import pairwise
-from typing import TYPE_CHECKING
 
 import psutil  # type: ignore[import-untyped]
 
@@ -21,18 +19,13 @@ from flows import environment, run_queue, stage_locks
 from pipeline import paths
 from pipeline.engine import main_scores
 from pipeline.engine.stages import SCAN, STAGES, require_stage
-from pipeline.engine.targets import Target, with_upstream
+from pipeline.engine.targets import Target
 from pipeline.engine.unused_stages import skip_if_unused
-from pipeline.errors import InputError, one_line, with_unit
+from pipeline.errors import InputError, one_line
 from pipeline.io import outputs
 from pipeline.io.store import WAIT_SECONDS, Store
 from pipeline.params.file import load
 from pipeline.runtime import allocator, log, subprocesses, torchrun, watchdog
-
-if TYPE_CHECKING:
-    from pipeline.engine.dry_run import StageForecast
-    from pipeline.engine.runner import StageSummary
-    from pipeline.engine.workers.dispatch import Observer
 
 
 def run_command(stage: str, dataset: str) -> int:
@@ -98,9 +91,12 @@ def _run_stage(target: Target, abandoned: Callable[[], bool], *, is_under_dvc: b
         log.write(logging.INFO, f"{target}: interrupted; finished work is kept{restore}", "stderr")
         raise
     is_restored = is_under_dvc and _restore_output(target)
-    if is_restored and problem and forecast(target).is_kept:
-        log.warn(f"{target} keeps its output, which cannot be checked here: {one_line(problem)}")
-        return 0
+    if is_restored and problem:
+        from flows.driver import forecast
+
+        if forecast(target).is_kept:
+            log.warn(f"{target} keeps its output, which cannot be checked here: {one_line(problem)}")
+            return 0
     if problem:
         log.error(problem)
     return 1
@@ -118,10 +114,9 @@ def _update_output(target: Target, abandoned: Callable[[], bool], *, is_under_dv
     if _is_kept_without_footage(target, is_under_dvc=is_under_dvc):
         return True
     subprocesses.terminate_when(abandoned)
-    summary = _run_in_flow(target)
-    if summary.failed:
+    if not (has_succeeded := _run_in_flow(target)):
         torchrun.report_failure(Store(paths.store()).temporary, f"{target} has failed")
-    return not summary.failed
+    return has_succeeded
 
 
 def _finish(target: Target) -> None:
@@ -165,55 +160,29 @@ def _ending_together() -> Iterator[None]:
             yield
 
 
-def _run_in_flow(target: Target) -> StageSummary:
-    """Runs the stage as a flow run, if a server answers. The stages of one DVC command share a tag."""
+def _run_in_flow(target: Target) -> bool:
+    """Runs the stage, as a flow run if a server answers. Returns False if any clip failed."""
+    if not environment.select_server():
+        from flows import driver
+
+        return not driver.run_and_report(target).failed
+    environment.disable_telemetry()
     with allocator.fast_imports():
-        from pipeline.engine.workers.dispatch import Observer
+        from flows import command_runs
 
-    observer = Observer()
-    run = cache(partial(run_and_report, target, observer))
-    if environment.select_server():
-        environment.disable_telemetry()
-        with allocator.fast_imports():
-            from flows import command_runs
-
-        own_tags = [f"dataset:{target.dataset}"]
-        if experiment := os.environ.get("DVC_EXP_NAME"):
-            own_tags.append(f"experiment:{experiment}")
-        elif parents := _processes_of_dvc():
-            own_tags.append(f"repro:{time.strftime('%Y%m%d-%H%M%S', time.localtime(parents[-1].create_time()))}")
-        command_runs.run_stage(target, run, observer, own_tags)
-    return run()  # a flow run has left its result in the cache
-
-
-def run_and_report(target: Target, observer: Observer, *, is_checked: bool = False) -> StageSummary:
-    """Runs a stage, and prints its summary and its errors."""
-    with allocator.fast_imports():
-        from pipeline.engine import run_log, runner
-        from pipeline.project import machine
-
-    with log.in_stage(str(target)):
-        if STAGES[target.stage].has_checkpoints:
-            machine.warn_of_too_many_threads(load(paths.PARAMS).machine)
-        try:
-            summary = runner.run(*target, observer, is_checked=is_checked)
-        finally:
-            run_log.collect()
-        log.say(summary)
-        if not summary.failed and (page := target.folder / "index.html").is_file():
-            log.say(f"open {page}")
-        if summary.left_out:
-            log.note(f"{target} has left out {with_unit(summary.left_out, 'clip')}", logging.WARNING)
-        for outcome in summary.bad_footage:
-            log.warn(f"left out: {outcome.problem}")
-        if summary.failed:
-            log.error(summary.errors())
-    return summary
+    own_tags = [f"dataset:{target.dataset}"]
+    if experiment := os.environ.get("DVC_EXP_NAME"):
+        own_tags.append(f"experiment:{experiment}")
+    elif parents := _processes_of_dvc():  # the stages of one DVC command share a tag
+        own_tags.append(f"repro:{time.strftime('%Y%m%d-%H%M%S', time.localtime(parents[-1].create_time()))}")
+    return command_runs.run_stage(target, own_tags).has_output
 
 
 def _is_kept_without_footage(target: Target, *, is_under_dvc: bool) -> bool:
     """Returns whether the stage lacks its footage, and its output stays. Raises InputError if that is out of date."""
-    from pipeline.engine import absent_footage
+    with allocator.fast_imports():
+        from flows.driver import forecast
+        from pipeline.engine import absent_footage
 
     entry = load(paths.PARAMS).entry(target.dataset)
     if not (absent_footage.is_read_by(STAGES[target.stage], entry) and absent_footage.is_absent(target.dataset, entry)):
@@ -257,20 +226,6 @@ def _restore_output(target: Target) -> bool:
     if has_output and STAGES[target.stage].per == "sequence":  # DVC does not cache this list
         clip_table.write(target.dataset)
     return has_output
-
-
-def forecast(target: Target) -> StageForecast:
-    """Returns what a run would do at this stage, with the raw files of the last scan."""
-    from pipeline.engine.dry_run import DryRun, StageForecast
-    from pipeline.preprocessing.clips import raw_files
-
-    try:
-        all_params = load(paths.PARAMS)
-        stages = with_upstream([target], all_params)
-        files = {stage.dataset: raw_files.last_scan(stage.dataset) for stage in stages}
-        return DryRun(all_params, files).steps(stages)[-1]
-    except InputError as error:
-        return StageForecast(target, rows=None, is_outdated=True, problem=str(error))
 
 
 def _dvc_name(target: Target) -> str:
