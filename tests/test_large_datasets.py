@@ -104,8 +104,9 @@ def test_methods_train_on_all_devices_and_the_tables_follow_them():
         tables={"methods": ["vid2vid", "pix2pix_hd"]},
         evaluate={"pairs": 1},
     )
-    run("smoke", *in_order(["tables"]))
+    run("smoke", *in_order(["train", "tables"]))
     change(train={"steps": 2})
+    run("smoke", "train")
     change_params(paths.PARAMS, {"machine": {"devices": 2, "workers": 2}})
     command = [sys.executable, "-m", "flows.stage", "methods", "--dataset", "smoke"]
     assert "2 computed" in subprocess.check_output(command, env=environment.variables(PREFECT_API_URL=""), text=True)
