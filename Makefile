@@ -11,7 +11,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-2k demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke smoke-real camvid test test-fast test-slow test-without-browser test-with-browser test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 check-networks gpu-check release-hashes dvc-yaml docs docs-pages
+.PHONY: help install demo demo-2k demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke smoke-real camvid test test-fast test-slow test-without-browser test-with-browser test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 check-networks gpu-check release-hashes dvc-yaml params-yaml docs docs-pages
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -184,6 +184,9 @@ release-hashes: install  ## after an edit of the code that changes no results: s
 
 dvc-yaml: install  ## write dvc.yaml and tables/dvc.yaml from the table of stages
 	@python -m pipeline.project.stage_files
+
+params-yaml: install  ## write the defaults at the top of params.yaml from the classes in pipeline/params/
+	@python -m pipeline.params.defaults
 
 # MkDocs has its own environment, which `make install` neither needs nor changes.
 DOCS_VENV ?= .venv/docs

@@ -1,78 +1,111 @@
-# First the main defaults, then an entry for each dataset, which changes some of them.
+# First the defaults, which `make params-yaml` writes from pipeline/params/. Then an entry for each dataset, which changes some.
 # All settings, with their meanings and allowed values: see docs/reference/all-settings.md.
 
 machine:
-  device: cpu            # cpu | cuda
+  device: cpu   # cpu | cuda
   threads: 2
-  devices: 1             # GPUs; on a CPU, processes that train together
+  devices: 1
   workers: 2
+  task_runner: local   # local | dask
   workers_per_gpu: 2
-  stall_seconds: 1800    # a worker without progress for this long is ended
-  task_runner: local     # local | dask
-  tuning: auto           # auto | off: whether a GPU tries CUDA graphs and compilation
+  stall_seconds: 1800
+  tuning: auto   # auto | off
 
 clips:
   width: 256
   height: 128
-  crop: null             # [width, height] or [left, top, width, height]: crop the source frames before scaling
+  crop: null
   frames: 30
-  stride: null           # frames between the starts of two training clips; null = same as frames
-  max_repeated: 0.8      # clips with a larger share of repeated frames are left out; null = keep all
-  video_format: 2        # for `storage: video`
+  stride: null
+  spread: false
+  full_size: null
+  reference_every: 4
+  large_test_frames: null
+  keep_rest: false
+  max_test_frames: null
+  max_repeated: 0.8
+  storage: lossless   # lossless | video
+  video_format: 2   # 1 | 2
+  fit_to_shots: false
+  skip_short: false
+  same_orientation: false
+  max_left_out: 0.0
+  filters:
+    motion: {min: null, max: null}
+    sharpness: {min: null, max: null}
+    brightness: {min: null, max: null}
+    upscaling: {min: null, max: null}
+  keep_older: false
 
 segmentation_model:
-  architecture: fine_dinov2   # null = the dataset has no model of its own
-  backbone_weights: efficientnet_lite0.ra_in1k   # DeepLabV3 needs others
-  join_kinds: true
+  architecture: fine_dinov2
+  pretrained_weights: null
+  backbone_weights: efficientnet_lite0.ra_in1k
   enlarge: 2.0
+  max_side: null
   label_every: 10
-  crop: null             # [width, height] of random crops for training; null = whole frames
+  parts: 16
+  join_kinds: true
+  crop: null
   scale_range: [1.0, 1.5]
-  balance: 0.5           # rare classes count more; 0 = all pixels count the same
+  balance: 0.5
   steps: 150
   batch_size: 2
   learning_rate: 0.05
+  optimizer: sgd   # sgd | adamw
   save_every: 20
-  precision: float32     # float32 | bfloat16
+  precision: float32   # float32 | bfloat16
   seed: 0
 
 segmentation:
-  backend: trained       # the model of the stage segmentation_model
+  backend: trained
   options: {}
+  prefer_given: false
   batch_size: 4
+  keep_given: false
+  fill_unlabelled: false
+  votes: 0
+  max_side: null
 
 instances:
   backend: components
   options: {}
+  prefer_given: false
   min_pixels: 20
-  match_synonyms: true
   batch_size: 4
+  match_synonyms: true
 
 optical_flow:
   backend: opencv_dis
   options: {preset: medium}
   strides: [1, 3]
   scale: 1.0
+  store_scaled: false
+  binary_confidence: false
+  round_trip: true
+  coarse_strides: []
 
 pose:
-  backend: null          # null = no poses
+  backend: null
   options: {}
+  carry: 2
+  missing: cut   # refuse | cut | keep
   people: 1
+  skeleton: openpose   # openpose | dwpose
   track_hands: true
   skip_confirmed: true
   batch_size: 4
-  carry: 2
-  missing: cut           # cut | refuse | keep
 
 edges:
-  backend: null          # null = no edges
+  backend: null
   options: {}
   carry: 2
-  missing: cut
+  missing: cut   # refuse | cut | keep
   smooth: 1.0
+  face_only: false
 
 quality_page:
-  limits:                # the page lists clips above a limit, to copy to dataset.exclude
+  limits:
     unsure_flow: 0.5
     label_flicker: 0.1
     object_breaks: 50.0
@@ -80,33 +113,60 @@ quality_page:
     lost_people: 0.2
   clips: 4
   picture_width: 240
+  previews: 100
 
 dataset:
   exclude: []
   min_frames: 8
+  map_motion: false
 
 train:
+  steps: 250
+  learning_rate: 0.001
+  decay_from: 0.5
+  decay_stairs: null
+  window_frames: 4
+  sequence_frames: 12
+  double_every: null
+  batch_size: 1
+  discriminators: true
+  norm_groups: 1
   generator:
-    width: 16            # channels, not pixels
+    width: 16
     downsamplings: 3
     blocks: 4
     fine_blocks: 3
     scales: 1
     past_frames: 2
-    architecture: unet   # unet | slim | paper
-    norm: instance
-    foreground: false    # true = a separate generator for cars and people, as in the paper
-    warping: true        # false = do not warp the previous frame
+    architecture: unet   # slim | unet | paper
+    norm: instance   # instance | batch | paper
+    foreground: false
+    warping: true
     blend: foreground_last   # foreground_last | paper
-    mask: soft           # soft | binary
-    each_alone: false    # true = make each frame without past frames
+    mask: soft   # soft | binary
+    each_alone: false
     flow_from_maps: true
-  appearance: null       # {width: 16, downsamplings: 3} = learn different looks of the same maps
+    computed_motion: false
+    residual: false
+    grey: false
+    reference: false
+    file: null
+    options: {}
+    code: []
+    multiple: 1
+  refiner: null
+  appearance: null
   image_discriminator: {width: 16, layers: 3, scales: 2}
-  video_discriminator: {width: 16, layers: 3, scales: 2, strides: [1, 3]}   # strides: [] = none
-  face_discriminator: null   # only for poses; see catalog.dance
-  discriminators_see: features   # features | maps_and_frames, as in the paper
-  gan: lsgan             # lsgan | hinge
+  video_discriminator: {width: 16, layers: 3, scales: 2, strides: [1, 3]}
+  face_discriminator: null
+  discriminators_see: features   # maps_and_frames | features
+  discriminator_learning_rate: null
+  discriminators_ahead: null
+  optimizer: adam   # adam | muon
+  reset_optimizers: each_phase   # each_phase | new_scale
+  initialization: zeros   # zeros | paper
+  downscaling: pooling   # pooling | paper
+  gan: lsgan   # lsgan | hinge
   weights:
     image_gan: 0.5
     image_feature_matching: 10.0
@@ -116,31 +176,28 @@ train:
     video_feature_matching: 10.0
     video_real: 0.5
     video_fake: 0.5
-    face_gan: 2.0          # these four are for the face_discriminator
+    face_gan: 2.0
     face_feature_matching: 20.0
     face_real: 1.0
     face_fake: 1.0
     perceptual: 10.0
-    reconstruction: 20.0   # not in the paper
-    optical_flow: 5.0      # these two are lambda_W in the paper, where it is 10
+    reconstruction: 20.0
+    optical_flow: 5.0
     flow_warp: 5.0
-    temporal_warp: 10.0    # more gives less flicker, but softer frames
+    temporal_warp: 10.0
     mask: 0.0
-  vgg_weights: null      # weights of VGG19 for the perceptual loss; null = use MobileNetV2
-  vgg_imagenet_norm: false
+  losses: {}
+  vgg_weights: null
   mobilenet_weights: mobilenetv2_100.ra_in1k
+  vgg_imagenet_norm: false
   initial_weights: null
-  initial_channels: by_name
-  earlier_phases:        # first train on single frames, then on sequences with the settings below
+  initial_channels: by_name   # by_position | by_name
+  earlier_phases:
     - {steps: 1000, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
-  steps: 250
-  learning_rate: 0.001
-  decay_from: 0.5
-  window_frames: 4
-  sequence_frames: 12    # limited by the length of the clips
-  double_every: null
-  batch_size: 1
-  discriminators: true
+  step_share: 1.0
+  learning_rate_scale: 1.0
+  stop_at: null
+  accumulate: 1
   gradient_frames: 1
   start_from_nothing: 1.0
   augmentation:
@@ -149,16 +206,26 @@ train:
     crop: null
     spacing: [1]
     drop_parts: 0.0
+    add_things: 0
     whole_things: true
+    drop_edges: 0.0
+    blinks: 0.0
+    drop_reference: 0.0
+    recolour: 0.0
   ema_decay: 0.0
   ema_debias: true
-  validation: {every: null, clips: 1, frames: 16, measure: reconstruction, take: last}
+  validation:
+    every: null
+    clips: 1
+    frames: 16
+    measure: reconstruction   # reconstruction | perceptual | temporal_warp
+    take: last   # last | best
   checkpoints: {every: 1000, keep: 0}
   save_every: 100
   log_every: 10
   preview_every: 50
-  precision: float32     # float32 | bfloat16 | float16
-  compile: false         # auto = on a GPU, in long phases, if a check shows a gain
+  precision: float32   # float32 | bfloat16 | float16
+  compile: false
   checkpointing: false
   seed: 0
 
@@ -169,25 +236,31 @@ train_image_generator:
   steps: 400
   learning_rate: 0.001
   batch_size: 4
+  decay_from: null
+  decay_stairs: null
+  earlier_phases: []
 
 synthesize:
-  first_frame: itself    # itself | image_generator | given
+  first_frame: itself   # itself | image_generator | given
   crf: 18
+  save_input: false
+  footage_size: null
 
 evaluate:
   stride: 1
-  pairs: 5               # pairs of frames in each clip that are compared
-  video_network: null    # for video FID as in the paper: {name: i3d, weights: i3d-kinetics400, window_frames: 10, window_stride: 10}
+  pairs: 5
+  video_network: null
+  metrics: []
 
 report:
   clips: 6
   crf: 20
 
-tables:                  # `make tables DATASET=NAME` trains each method once with each seed
-  methods: [vid2vid, pix2pix_hd, covst, no_warping]   # all: pipeline/evaluation/baselines/methods.py
-  seeds: [1]             # train.seed replaces the first
-  from_train: true       # vid2vid with that seed is the model of the stage `train`
-  long_frames: 600       # longer test clips have their own table
+tables:
+  methods: [vid2vid, pix2pix_hd, covst, no_warping]
+  seeds: [1]
+  long_frames: 600
+  from_train: true
 
 # A dataset with the line `<<: *unchanged` gets these empty sections, which keep the defaults.
 # All are aliases of one value on purpose: `dvc exp run -S` then fails for a section that the dataset does not list.

@@ -1,6 +1,4 @@
-"""`python -m docs.settings_table` writes reference/all-settings.md from the classes in pipeline/params/ and the
-defaults in params.yaml.
-"""
+"""`python -m docs.settings_table` writes reference/all-settings.md from the classes in pipeline/params/."""
 
 import ast
 import inspect
@@ -12,8 +10,7 @@ from itertools import pairwise
 from pathlib import Path
 from typing import Any, get_args
 
-from pipeline import params, paths
-from pipeline.params import yaml_file
+from pipeline import params
 
 PAGE = Path(__file__).parent / "reference" / "all-settings.md"
 INTRODUCTION = """\
@@ -57,16 +54,15 @@ SHORT_MEANING = 50
 
 
 def page() -> str:
-    defaults = yaml_file.read(paths.release("params.yaml"))
     sections: dict[str, type[params.Section]] = {"machine": params.Machine, **params.SECTIONS}
-    tables = [_table(f"`{name}`", section, defaults.get(name, {})) for name, section in sections.items()]
-    tables.append(_table("`extra_maps.NAME`", params.ExtraMap, {}))
+    tables = [_table(f"`{name}`", section) for name, section in sections.items()]
+    tables.append(_table("`extra_maps.NAME`", params.ExtraMap))
     kind_of_row: dict[str, str] = {}
     for source in get_args(params.Source):
         (kind,) = get_args(source.model_fields["kind"].annotation)
-        table = _table(f"`source` of the kind `{kind}`", source, {})
+        table = _table(f"`source` of the kind `{kind}`", source)
         shared: dict[str, list[str]] = {}
-        for row in _rows(source, {}):
+        for row in _rows(source):
             if (first := kind_of_row.setdefault(row, kind)) != kind:
                 table = table.replace(f"{row}\n", "")
                 shared.setdefault(first, []).append(row.split()[1])
@@ -92,7 +88,7 @@ def _without_repeated_meanings(lines: list[str]) -> Iterator[str]:
         yield line
 
 
-def _table(title: str, section: type[params.Section], defaults: dict[str, Any]) -> str:
+def _table(title: str, section: type[params.Section]) -> str:
     about = [textwrap.fill(_about(section), 100), ""] if section.__doc__ else []
     return "\n".join(
         [
@@ -101,20 +97,18 @@ def _table(title: str, section: type[params.Section], defaults: dict[str, Any]) 
             *about,
             "| setting | default | values | meaning |",
             "|---|---|---|---|",
-            *_rows(section, defaults),
+            *_rows(section),
             "",
         ]
     )
 
 
-def _rows(section: type[params.Section], defaults: dict[str, Any], prefix: str = "") -> Iterator[str]:
+def _rows(section: type[params.Section], prefix: str = "") -> Iterator[str]:
     """Yields a row for each setting, and after a nested section the rows of its settings."""
     schemas = section.model_json_schema()["properties"]
     for name, field in section.model_fields.items():
         inner = next((one for one in (field.annotation, *get_args(field.annotation)) if _is_section(one)), None)
-        value = defaults.get(name, ... if field.is_required() else field.default)
-        is_nested = inner is not None and isinstance(value, dict)
-        default = "" if value is ... or is_nested or isinstance(value, params.Section) else _code(value)
+        default = "" if field.is_required() or isinstance(field.default, params.Section) else _code(field.default)
         is_collection = schemas[name].get("type") in ("array", "object")  # the class describes only one element
         about = _about(inner) if inner and not (is_collection and name in _meanings(section)) else None
         meaning = " ".join(filter(None, [about, _meanings(section).get(name)]))
@@ -122,15 +116,11 @@ def _rows(section: type[params.Section], defaults: dict[str, Any], prefix: str =
         # an earlier phase: the other settings have their rows already
         if inner and schemas[name].get("type") == "array":
             repeated = tuple(f"| `{name}[].{other}`" for other in section.model_fields)
-            yield from (
-                row
-                for row in _rows(inner, {"scales": ..., "only_finest": False}, f"{name}[].")
-                if not row.startswith(repeated)
-            )
+            yield from (row for row in _rows(inner, f"{name}[].") if not row.startswith(repeated))
         elif inner and schemas[name].get("type") == "object":
-            yield from _rows(inner, {}, f"{name}.NAME.")
+            yield from _rows(inner, f"{name}.NAME.")
         elif inner:
-            yield from _rows(inner, value if is_nested else {}, f"{prefix}{name}.")
+            yield from _rows(inner, f"{prefix}{name}.")
 
 
 def _is_section(annotation: object) -> bool:

@@ -123,7 +123,7 @@ class Clips(Section):
     storage: Literal["lossless", "video"] = "lossless"
     """`video` stores the frames as H.264, in less than a tenth of the space. They lose a little colour detail, and are
     slower to read. Maps are extracted from the decoded frames, and ground truth stays exact."""
-    video_format: Literal[1, 2] = 1
+    video_format: Literal[1, 2] = 2
     """The rules of `storage: video`. 1 = all clips are stored as video that exports can copy.
     2 = only training clips are, and test clips stay lossless. It is faster, and allows odd sizes."""
     fit_to_shots: bool = False

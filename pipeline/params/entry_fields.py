@@ -17,7 +17,7 @@ from pipeline.params.training import Train
 
 
 class Entry(Section):
-    """`datasets.NAME` in params.yaml. Settings that it does not have come from the defaults at the top of the file."""
+    """`datasets.NAME` in params.yaml. What it lacks comes from the top of that file, or else from the classes."""
 
     source: Annotated[Source, Field(discriminator="kind")]
     clips: Clips

@@ -11,7 +11,7 @@ from pydantic import ValidationError
 
 from pipeline import params, paths
 from pipeline.errors import InputError, did_you_mean, short_repr
-from pipeline.params import yaml_file
+from pipeline.params import defaults, yaml_file
 from pipeline.params.changed_defaults import with_old_source, with_smooth_maps
 from pipeline.params.entry_checks import find_problems
 from pipeline.params.entry_defaults import completed
@@ -33,7 +33,7 @@ class Params:
             raise InputError(f"{path} must contain sections, found {short_repr(values)}")
         self._values, self._path = values, path
         self._entries: dict[str, params.Entry] = {}
-        known = ["machine", *params.SHARED_SECTIONS, "unchanged", "versions", *GROUPS]  # `unchanged` is a YAML anchor
+        known = [*defaults.TOP_SECTIONS, "unchanged", "versions", *GROUPS]  # `unchanged` is a YAML anchor
         for name in values:
             if name in params.OPTIONAL_SECTIONS:
                 raise InputError(f"{path}: {name} belongs to a dataset: move it to datasets.NAME.{name}")
@@ -42,7 +42,7 @@ class Params:
         for group in GROUPS:
             for name in self._group(group):
                 check_name(name, f"{path}: {group}.{name}")
-        self.machine = _validate(params.Machine, values.get("machine"), f"{path}: machine")
+        self.machine = _validate(params.Machine, self._top("machine"), f"{path}: machine")
 
     @property
     def has_versions(self) -> bool:
@@ -116,7 +116,7 @@ class Params:
     def default_section[T: params.Section](self, cls: type[T]) -> T:
         """Returns a section with the default settings at the top of the file."""
         name = params.section_name(cls)
-        return _validate(cls, self._values.get(name), f"{self._path}: {name}")
+        return _validate(cls, self._top(name), f"{self._path}: {name}")
 
     def as_written(self, section: str, dataset: str) -> tuple[Any, Any]:
         """Returns the defaults of a section, and what the entry of a dataset changes."""
@@ -154,6 +154,10 @@ class Params:
         folder = "FOLDER " if params.raw_path(self.entry(name).source) else ""
         return f"vid2vid new {folder}--like {name} --name {name}"
 
+    def _top(self, section: str) -> Any:
+        """Returns a section at the top of the file. What it lacks has the default of its class."""
+        return merge(defaults.values(defaults.TOP_SECTIONS[section]), self._values.get(section, {}))
+
     def _group(self, name: str) -> dict[Any, Any]:
         if name == "catalog" and "catalog" not in self._values:
             # the datasets of the release are further examples
@@ -177,7 +181,7 @@ class Params:
         own, where = self._group(group)[name], f"{self._path}: {group}.{name}"
         if not isinstance(own, dict):
             return None, [f"{where} must contain source and sections, found {short_repr(own)}"]
-        shared = {section: self._values.get(section) for section in params.SHARED_SECTIONS}
+        shared = {section: self._top(section) for section in params.SHARED_SECTIONS}
         own, errors = completed(name, own, self._values), list[Any]()
         try:
             entry = params.Entry.model_validate(self._with_changed_defaults(merge(shared, own)))

@@ -41,7 +41,7 @@ class Phase(PhaseSettings):
 
     scales: Few
     """Number of the generator's scales in use, starting with the coarsest. It determines the image size."""
-    only_finest: bool
+    only_finest: bool = False
     """Whether only the finest of these scales is trained."""
 
     def shortened(self, share: float) -> Phase:

@@ -47,7 +47,7 @@ class SegmentationModel(Section):
     parts: Few = 16
     """The number of parts that `dinov2` finds if there are no labels.
     Cars, people and other objects that it knows come in addition."""
-    join_kinds: bool = False
+    join_kinds: bool = True
     """Whether kinds of objects that look alike in the footage, such as a cup that is also taken for a bottle, become
     one class."""
     crop: Size | None = None
@@ -138,7 +138,7 @@ class Instances(AnnotatedMap):
     """Objects with fewer pixels are ignored."""
     batch_size: Count = 4
     """Frames per batch."""
-    match_synonyms: bool = False
+    match_synonyms: bool = True
     """Whether Mask R-CNN's classes match those of the palette in any spelling, and by synonyms: `Car`, `Pedestrian`."""
 
 
@@ -180,10 +180,10 @@ class Pose(Gaps):
     `all`: also everybody else who is found in 4 successive frames, up to 255 in a clip."""
     skeleton: Literal["openpose", "dwpose"] = "openpose"
     """How exported videos draw poses. It is stored with the poses; `export-dataset --skeleton` chooses another."""
-    track_hands: bool = False
+    track_hands: bool = True
     """For both MediaPipe backends: search for a lost hand where it was in the neighbouring frames, and bridge
     remaining gaps of up to 0.2 s, with the score 0.4."""
-    skip_confirmed: bool = False
+    skip_confirmed: bool = True
     """For `detr_mediapipe`: while DETR only confirms the tracked people, run it every 0.8 s (8 to 32 frames)."""
     batch_size: Count = 4
     """Frames per batch."""

@@ -94,7 +94,7 @@ class Tables(Section):
     """Each method is trained once with each of these random seeds."""
     long_frames: Count = 600
     """Test clips with this many frames or more are scored in their own table."""
-    from_train: bool = False
+    from_train: bool = True
     """With true, `train.seed` replaces the first seed, and vid2vid with it is the model of the stage `train`.
     Videos begin as `synthesize.first_frame` says. With false, vid2vid is retrained, and begins with real frames
     if `train.start_from_nothing` is 0."""

@@ -24,6 +24,16 @@ TORCHVISION_MOBILENET = "mobilenet_v2-imagenet"
 """The names of two sets of weights of MobileNetV2 in weights.csv."""
 
 NO_WARPING = {"warping": False, "blend": "foreground_last", "mask": "soft"}
+SINGLE_FRAMES_FIRST: list[Any] = [
+    {
+        "steps": 1000,
+        "learning_rate": 0.002,
+        "window_frames": 1,
+        "sequence_frames": 1,
+        "batch_size": 2,
+        "discriminators": False,
+    }
+]
 
 
 class Augmentation(Section):
@@ -45,7 +55,7 @@ class Augmentation(Section):
     add_things: Annotated[int, Field(ge=0, le=100)] = 0
     """Each sequence gets up to this many of the cars, people and other objects that `vid2vid play` can add.
     Needs `instances`."""
-    whole_things: bool = False
+    whole_things: bool = True
     """Whether only objects are added that are surely whole.
     With false, `vid2vid play` may have fewer objects to offer."""
     drop_edges: Fraction = 0.0
@@ -147,7 +157,7 @@ class Train(PhaseSettings):
     initial_channels: Literal["by_position", "by_name"] = "by_name"
     """How the inputs get their initial weights. `by_name` matches classes and maps, whatever their order, and starts
     new ones at random. `by_position` needs the same number of channels."""
-    earlier_phases: list[Phase]
+    earlier_phases: list[Phase] = SINGLE_FRAMES_FIRST
     """Phases before the last one. Each lists only the settings that differ from the last phase, which is described
     by this section and trains all scales."""
     step_share: Annotated[float, Field(gt=0, le=1000)] = 1.0
@@ -168,7 +178,7 @@ class Train(PhaseSettings):
     augmentation: Augmentation = Augmentation()
     ema_decay: Annotated[float, Field(ge=0, lt=1)] = 0.0
     """The result is an exponential moving average of the generator's weights with this decay; 0 = no average."""
-    ema_debias: bool = False
+    ema_debias: bool = True
     """Correct the average for its start, as Adam does. false = the first step keeps a share of `ema_decay ** steps`."""
     validation: TrainingValidation = TrainingValidation()
     checkpoints: Checkpoints = Checkpoints()
@@ -361,9 +371,10 @@ class Train(PhaseSettings):
         """Adds the settings of the last phase that an earlier phase does not list."""
         try:
             last = {name: values[name] for name in PhaseSettings.model_fields if name in values}
-            last |= {"scales": values["generator"]["scales"], "only_finest": False}
-            return {**values, "earlier_phases": [{**last, **phase} for phase in values["earlier_phases"]]}
-        except KeyError, TypeError:
+            last["scales"] = values.get("generator", {}).get("scales", Generator().scales)
+            phases = values.get("earlier_phases", SINGLE_FRAMES_FIRST)
+            return {**values, "earlier_phases": [{**last, **phase} for phase in phases]}
+        except AttributeError, TypeError:
             return values  # invalid: pydantic reports the error when it checks the fields
 
     @model_validator(mode="after")

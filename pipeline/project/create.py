@@ -12,7 +12,7 @@ from pipeline.errors import InputError
 from pipeline.io import outputs
 from pipeline.io.images.files import IMAGES
 from pipeline.io.video.files import COMMON, VIDEOS
-from pipeline.params import yaml_file
+from pipeline.params import defaults, yaml_file
 from pipeline.project import machine, stage_files
 from pipeline.runtime import log
 
@@ -120,14 +120,9 @@ def _git(*arguments: str) -> str:
 
 def new_params() -> str:
     """Returns the text of params.yaml for a new project. The catalog of examples stays in the package."""
-    released = paths.release("params.yaml").read_text(encoding="utf-8")
-    # The defaults end at the comment above `unchanged:`.
-    before_datasets = re.split(r"^(?:#.*\n)*unchanged:", released, flags=re.MULTILINE)[0]
-    defaults = before_datasets[before_datasets.index("\nmachine:") + 1 :]
-    for name, number in {"threads": machine.threads(), "workers": machine.workers()}.items():
-        defaults = re.sub(rf"(?m)^  {name}: \d+", f"  {name}: {number}", defaults, count=1)
+    top = defaults.text(threads=machine.threads(), workers=machine.workers())
     comment = "# Versions of the stages, by which DVC knows what is out of date. `vid2vid update` raises them.\n"
-    return PARAMS_BEGINNING + defaults + comment + yaml_file.dumps({"versions": versions.installed()})
+    return PARAMS_BEGINNING + top + comment + yaml_file.dumps({"versions": versions.installed()})
 
 
 def _add_lines(path: Path, lines: tuple[str, ...]) -> None:

@@ -19,8 +19,6 @@ MOST_THREADS = 8
 """More threads of torch mostly wait for each other."""
 BYTES_PER_WORKER = 3_500_000_000
 """Memory that is set aside for a worker and its network. A laptop with 8 GB gets two workers."""
-WORKERS_OF_CLONE = 2
-"""`machine.workers` in the repository's params.yaml. Nobody has chosen it for this machine."""
 
 
 def threads() -> int:
@@ -53,7 +51,7 @@ def use_gpus(*, replace_single_gpu: bool = False, wanted: int | None = None) -> 
     def change(content: CommentedMap) -> None:
         old = edit_params.parsed(content).machine
         if _may_choose_gpus(old, replace_single_gpu):
-            is_default = old.workers == WORKERS_OF_CLONE
+            is_default = old.workers == params.Machine().workers  # nobody has chosen it for this machine
             num_workers = max(old.workers, gpus, workers() if is_default else 0)
             for name, value in {"device": "cuda", "devices": gpus, "workers": num_workers}.items():
                 if not is_overridden(name):
