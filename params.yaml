@@ -60,17 +60,17 @@ segmentation_model:
 segmentation:
   backend: trained
   options: {}
-  prefer_given: false
+  prefer_given: true
   batch_size: 4
-  keep_given: false
-  fill_unlabelled: false
+  keep_given: true
+  fill_unlabelled: true
   votes: 0
   max_side: null
 
 instances:
   backend: components
   options: {}
-  prefer_given: false
+  prefer_given: true
   min_pixels: 20
   batch_size: 4
   match_synonyms: true
@@ -220,7 +220,7 @@ train:
     frames: 16
     measure: reconstruction   # reconstruction | perceptual | temporal_warp
     take: last   # last | best
-  checkpoints: {every: 1000, keep: 0}
+  checkpoints: {every: 1000, keep: 4}
   save_every: 100
   log_every: 10
   preview_every: 50
@@ -303,8 +303,9 @@ datasets:
     clips: {frames: 12}
     segmentation_model:    # learns from the labels of every tenth training frame
       architecture: fine
-    segmentation: {weights_from: sample-street, votes: 4}
-    instances: {}
+    # The demo extracts its maps, as for real footage, although the renderer has exact ones.
+    segmentation: {weights_from: sample-street, votes: 4, prefer_given: false, keep_given: false}
+    instances: {prefer_given: false}
     optical_flow: {strides: [1]}
     pose: {}
     edges: {}
@@ -344,8 +345,8 @@ datasets:
       frames_per_second: 15
     clips: {width: 64, height: 32, frames: 8}
     segmentation_model: {architecture: efficientnet_lite0, label_every: 4, steps: 4, batch_size: 2}
-    segmentation: {weights_from: smoke}
-    instances: {min_pixels: 4}
+    segmentation: {weights_from: smoke, prefer_given: false, keep_given: false}
+    instances: {min_pixels: 4, prefer_given: false}
     optical_flow: {}
     pose: {}
     edges: {}

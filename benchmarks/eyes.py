@@ -28,9 +28,9 @@ from pipeline.evaluation.real_clips import real_clips
 from pipeline.io import arrays
 from pipeline.params.file import load
 from pipeline.params.metrics import REAL, format_score
+from pipeline.params.preprocessing import IRIS_WEIGHTS
 from pipeline.preprocessing import eyes
 from pipeline.preprocessing.backends.edges import face_sketch
-from pipeline.preprocessing.conditions.face import IRIS_WEIGHTS
 from pipeline.runtime.frame_lists import consecutive_ranges
 from pipeline.vision import visualize
 
@@ -50,7 +50,8 @@ def add_dataset(row: str, video: Path, test_frames: int) -> None:
     entry["source"]["test_frames"] = test_frames
     train = entry["train"]
     if row == "no-irises":
-        del entry["edges"]["options"], train["augmentation"]
+        entry["edges"]["options"] = {"iris_weights": None}
+        del train["augmentation"]
     if row == "adversarial":
         (phase,) = train["earlier_phases"]
         warm_up = {**phase, "steps": 150, "decay_from": 1.0, "discriminators": False}

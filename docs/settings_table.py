@@ -19,7 +19,8 @@ INTRODUCTION = """\
 # Settings
 
 The settings are in `params.yaml`. Its top sections are the defaults, and each entry of `datasets`
-changes some of them. Let `vid2vid new` write an entry, or type one:
+changes some of them. Let `vid2vid new` write an entry, or type one. In an empty folder, this is a
+whole `params.yaml`:
 
 ```yaml
 datasets:
@@ -29,15 +30,17 @@ datasets:
     edges: {backend: canny}
 ```
 
-- An entry gets optical flow, and the maps whose sections it names.
-- Run `vid2vid check mine` before you use `dvc`. It lists all problems, and adds the sections that
-  DVC needs.
+- An entry gets optical flow, and the maps whose sections it names. If its source has a `palette`,
+  it also gets its labels.
+- `vid2vid check mine` lists all problems. It and `vid2vid run mine` create the project around the
+  file, and add the sections that DVC needs, so run either before you use `dvc`.
+- A setting that is neither in the entry nor at the top has the default in the tables below.
 - Dictionaries are merged with the defaults. Lists are replaced as a whole.
 - Variables such as `${FOOTAGE}` are not expanded.
 - `machine` is one section for all datasets.
 
-The tables show the defaults. **`vid2vid new` overrides many of them** in the entry, to suit your
-footage. Related settings, such as `width` and `height`, share the meaning in the last of their rows.
+`vid2vid new` writes into the entry what follows from your footage, the task and the budget. Related
+settings, such as `width` and `height`, share the meaning in the last of their rows.
 """
 TYPES = {
     "integer": "integer",

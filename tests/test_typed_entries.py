@@ -10,23 +10,35 @@ import pytest
 
 from pipeline import paths
 from pipeline.__main__ import main
-from pipeline.io import video
+from pipeline.io import arrays, video
 from pipeline.io.images.pixels import encode_png
 from pipeline.params import yaml_file
 from pipeline.params.file import load
+from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.planning import plan_clips
-from pipeline.preprocessing.clips.sources import Footage
-from pipeline.project import create, stage_files, typed_entries
+from pipeline.preprocessing.clips.sources import Footage, find_sequences
+from pipeline.project import create, edit_params, stage_files, typed_entries
 from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.new_project import new, splits
 from tests.support.raw_videos import CLIPS, write_video
+from tests.support.tiny_datasets import save
 
 EXAMPLE = """\
   x:
     source: {kind: videos, path: raw}
     clips: {width: 128, height: 64, frames: 20}
     edges: {backend: canny}
+"""
+LABELLED = """\
+# my street
+datasets:
+  x:  # first try
+    source: {kind: frames, path: raw, frames: images, labels: labels, palette: camvid}
+    clips: {width: 32, height: 32, frames: 10}
+    segmentation_model: {architecture: efficientnet_lite0, steps: 1}
+
+machine: {threads: 1}
 """
 
 
@@ -78,6 +90,45 @@ def test_the_example_runs_and_dvc_works_afterwards():
     change_params(paths.PARAMS, {"datasets": {"x": {"edges": {"smooth": 2.0}}}})
     status = output("dvc", "status", "clips@x", "edges@x")
     assert "datasets.x.edges" in status and "clips@x" not in status
+
+
+@pytest.mark.slow
+def test_a_typed_file_becomes_a_project_that_keeps_the_labels(tmp_path_factory, monkeypatch):
+    monkeypatch.chdir(tmp_path_factory.mktemp("empty"))
+    random = np.random.default_rng(0)
+    image, label = random.integers(0, 256, (32, 32, 3), np.uint8), np.arange(32 * 32).reshape(32, 32) // 100
+    for t in range(30):
+        save(Path(f"raw/images/{t}.png"), np.roll(image, t, axis=1))
+        if t not in range(12, 18):
+            save(Path(f"raw/labels/{t}.png"), label.astype(np.uint8))
+    paths.PARAMS.write_text(LABELLED)
+    main(["run", "x", "--dry"])
+    assert paths.PARAMS.read_text() == LABELLED and not paths.DVC_YAML.exists() and not Path(".git").exists()
+
+    main(["run", "x", "--stage", "segmentation"])
+    assert paths.PARAMS.read_text().startswith(LABELLED.partition("camvid")[0])
+    assert yaml_file.read(paths.PARAMS)["machine"]["threads"] == 1 and output("git", "log")
+    assert "segmentation@x" not in output("dvc", "status", "segmentation@x")
+    for clip, frames in {"000000": range(10), "000010": (0, 1, 8, 9)}.items():  # wholly and partly labelled
+        (file,) = paths.stage("x", "segmentation").glob(f"*_{clip}/segmentation.zip")
+        assert all(np.array_equal(arrays.reading(file)["label"][t], label) for t in frames)
+
+
+def test_a_missing_top_section_is_added_for_dvc():
+    before = yaml_file.read(paths.PARAMS)
+    with edit_params.editing() as content:
+        del content["report"]
+    create.create_if_missing()
+    assert yaml_file.read(paths.PARAMS) == before
+
+
+def test_the_first_run_writes_which_value_is_no_instance():
+    for folder, image in {"B": np.zeros((16, 16, 3)), "A": np.zeros((16, 16)), "inst": np.eye(16)}.items():
+        save(Path(f"raw/train_{folder}/s/0.png"), image.astype(np.uint8))
+    type_entries("  x:\n    source: {kind: paired, path: raw, palette: camvid}\n")
+    (sequence,) = find_sequences(load(paths.PARAMS).entry("x").source, raw_files.names(Path("raw")))
+    typed_entries.register("x")
+    assert sequence.parameters["no_instance"] == load(paths.PARAMS).entry("x").source.no_instance == 0
 
 
 @pytest.mark.slow

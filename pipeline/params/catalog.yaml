@@ -345,6 +345,8 @@ catalog:
       path: ""
       frames_per_second: null
       scene_threshold: null   # null = the scene never changes
+      cut_bars: false
+      skip_fades: false
       folders: [original_sequences/youtube/c23/videos]
       splits: null
       test_share: 0.1
@@ -363,7 +365,7 @@ catalog:
       coarse_strides: [3]
       round_trip: false
       binary_confidence: true
-    edges: {backend: face_sketch}
+    edges: {backend: face_sketch, options: {iris_weights: null}}
     dataset: {min_frames: 14}
     train:
       generator: {width: 128, downsamplings: 3, blocks: 9, architecture: paper, norm: paper, flow_from_maps: false}
@@ -415,6 +417,8 @@ catalog:
       path: ""
       frames_per_second: null
       scene_threshold: 3.0
+      cut_bars: false
+      skip_fades: false
       splits: null
       test_videos: [test]
       test_frames: 0
@@ -537,7 +541,7 @@ catalog:
       batch_size: 4
       learning_rate: 0.007
       save_every: 200
-    segmentation: {weights_from: cityscapes, batch_size: 1}
+    segmentation: {weights_from: cityscapes, batch_size: 1, prefer_given: false, keep_given: false}   # the paper predicts all maps
     instances:             # to install detectron2, see docs/reference/backends.md
       backend: detectron2_maskrcnn
       options:
@@ -546,6 +550,7 @@ catalog:
         score: 0.5
         margin: 8
         rest: components
+      prefer_given: false
       min_pixels: 400
       batch_size: 1
     optical_flow:
@@ -634,8 +639,8 @@ catalog:
       optimizer: adamw
       learning_rate: 0.0003
       save_every: 200
-    segmentation: {weights_from: cityscapes-fast, batch_size: 1, prefer_given: true, votes: 2}
-    instances: {backend: components, min_pixels: 400, batch_size: 1, prefer_given: true}
+    segmentation: {weights_from: cityscapes-fast, batch_size: 1, votes: 2}
+    instances: {backend: components, min_pixels: 400, batch_size: 1}
     optical_flow: {strides: [1], scale: 0.25, round_trip: false, binary_confidence: true}
     dataset: {min_frames: 6}
     train:
@@ -697,7 +702,7 @@ catalog:
       batch_size: 4
       learning_rate: 0.007
       save_every: 200
-    segmentation: {weights_from: apolloscape}
+    segmentation: {weights_from: apolloscape, prefer_given: false, keep_given: false}   # the paper predicts all maps
     instances:             # to install detectron2, see docs/reference/backends.md
       backend: detectron2_maskrcnn
       options:
@@ -706,6 +711,7 @@ catalog:
         score: 0.5
         margin: 4
         rest: components
+      prefer_given: false
       min_pixels: 100
       batch_size: 1
     optical_flow:

@@ -70,20 +70,3 @@ def with_old_source(source: Any) -> Any:
     for (name, *inner), value in [*old_source_values(source)]:
         source = source | {name: source[name] | {inner[0]: value} if inner else value}
     return source
-
-
-def with_smooth_maps(extra_maps: Any) -> Any:
-    """Adds the options by which extra maps are scaled smoothly, and only once.
-
-    The backends keep their defaults, because stored keys and models have only the options that were named.
-    """
-    if not isinstance(extra_maps, dict):
-        return extra_maps
-    completed = dict(extra_maps)
-    for name, p in extra_maps.items():
-        if isinstance(p, dict) and isinstance(options := p.get("options", {}), dict):
-            if p.get("backend") == "transformers":
-                completed[name] = p | {"options": {"smooth": True} | options}
-            elif p.get("backend") == "given" and options.get("smooth"):
-                completed[name] = p | {"options": {"direct": True} | options}
-    return completed

@@ -16,7 +16,7 @@ def edit_training(plain_steps: int, sharp_steps: int) -> dict[str, Any]:
         **{"window_frames": 1, "sequence_frames": 1, "batch_size": 4, "learning_rate": 0.003, "optimizer": "muon"},
         "video_discriminator": {"strides": []},
         "weights": {"perceptual": 5.0 if sharp_steps else 0.0, "image_gan": 0.1},
-        **{"save_every": 100, "preview_every": 250},
+        **{"save_every": 100, "preview_every": 250, "checkpoints": {"keep": 0}},
     }
 
 
@@ -27,11 +27,12 @@ QUICK_EDIT_TRAINING = edit_training(1200, 0)
 def completed(name: str, own: dict[str, Any], top: dict[str, Any]) -> dict[str, Any]:
     """Returns the entry `own` with every section that DVC looks up. `top` is the content of the whole file.
 
-    The entry gets optical flow, and the maps whose sections it has.
+    The entry gets optical flow, the maps whose sections it has, and labels if its source has a palette.
     """
     own = {section: {} if value is None and section in SECTION_NAMES else value for section, value in own.items()}
     absent: dict[str, Any] = {section: {} for section in SHARED_SECTIONS}
-    absent |= {section: {"backend": None} for section in ("segmentation", "instances") if section not in own}
+    optional = ("instances",) if _value(own, "source", "palette") else ("segmentation", "instances")
+    absent |= {section: {"backend": None} for section in optional if section not in own}
     if _value(own, "source", "kind") == "edit" and "optical_flow" not in own:
         absent |= _quick_edit({side: _value(own, "clips", side) for side in ("width", "height")})
     if _value(own, "source", "kind") == "cityscapes" and not own.keys() >= absent.keys():

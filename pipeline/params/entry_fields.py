@@ -92,6 +92,19 @@ class Entry(Section):
         taken = {"train": is_trained, "train_image_generator": has_first_frames}
         return [stage for stage in taken if taken[stage] and self.tables.from_train]
 
+    # An entry names these options, so they are stored with its maps and models. In what is stored, an absent option
+    # has the default of the backend's `build`.
+
+    @field_validator("edges")
+    @classmethod
+    def _sketches_have_irises(cls, p: preprocessing.Edges) -> preprocessing.Edges:
+        return p.with_options(iris_weights=preprocessing.IRIS_WEIGHTS) if p.backend == "face_sketch" else p
+
+    @field_validator("extra_maps")
+    @classmethod
+    def _maps_are_scaled_smoothly(cls, maps: dict[str, ExtraMap]) -> dict[str, ExtraMap]:
+        return {name: p.scaled_smoothly() for name, p in maps.items()}
+
     @field_validator("tables")
     @classmethod
     def _tables_follow_train(cls, tables: results.Tables, others: Any) -> results.Tables:

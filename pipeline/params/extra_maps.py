@@ -71,6 +71,12 @@ class ExtraMap(Backend):
     def may_be_mirrored(self, name: str) -> bool:
         return name in SYMMETRIC_MAPS if self.mirror is None else self.mirror
 
+    def scaled_smoothly(self) -> ExtraMap:
+        """Returns the settings by which predicted depth is scaled smoothly, and smooth given maps in one step."""
+        if self.backend == "given" and self.options.get("smooth"):
+            return self.with_options(direct=True)
+        return self.with_options(smooth=True) if self.backend == "transformers" else self
+
     @model_validator(mode="before")
     @classmethod
     def _with_default_weights(cls, values: Any) -> Any:

@@ -12,7 +12,7 @@ from pydantic import ValidationError
 from pipeline import params, paths
 from pipeline.errors import InputError, did_you_mean, short_repr
 from pipeline.params import defaults, yaml_file
-from pipeline.params.changed_defaults import with_old_source, with_smooth_maps
+from pipeline.params.changed_defaults import with_old_source
 from pipeline.params.entry_checks import find_problems
 from pipeline.params.entry_defaults import completed
 from pipeline.runtime import machine_variables
@@ -47,6 +47,11 @@ class Params:
     @property
     def has_versions(self) -> bool:
         return bool(self._values.get("versions"))
+
+    @property
+    def has_top_sections(self) -> bool:
+        """Whether the file has all of them, as DVC needs."""
+        return self._values.keys() >= defaults.TOP_SECTIONS.keys()
 
     def version(self, stage: str, installed: int, *, unlisted: int | None = None) -> int:
         """Returns the version of a stage or backend that this project uses.
@@ -205,9 +210,7 @@ class Params:
         versions = self._values.get("versions")
         if isinstance(versions, dict) and versions.get("clips") == 1:
             return merge(values, {"clips": {"keep_older": True}}) | {"source": with_old_source(values.get("source"))}
-        if "extra_maps" not in values or (isinstance(values["clips"], dict) and values["clips"].get("keep_older")):
-            return values
-        return values | {"extra_maps": with_smooth_maps(values["extra_maps"])}
+        return values
 
 
 def _without(own: dict[str, Any], errors: list[Any]) -> dict[str, Any]:

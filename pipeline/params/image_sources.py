@@ -87,9 +87,9 @@ class Frames(OwnFiles):
     """Frame rate after `take_every`."""
     scene_threshold: PositiveFloat | None = 3.0
     """Split sequences at cuts. 3 works for most footage; a higher threshold finds fewer cuts. null = no cuts."""
-    cut_bars: bool = False
+    cut_bars: bool = True
     """Cut off black bars that all frames of a sequence have."""
-    skip_fades: bool = False
+    skip_fades: bool = True
     """Leave out empty frames, fades from and to them, and title cards."""
     skip_controls: bool = True
     """Leave out folders such as depth/ and normals/ that are maps of other folders. `footage` replaces this guess."""

@@ -16,6 +16,7 @@ WITH_EFFICIENTNET = (*FINE, "efficientnet_lite0")
 HUB_EFFICIENTNET = "efficientnet_lite0.ra_in1k"
 GOOGLE_EFFICIENTNET = "efficientnet_lite0-imagenet"
 """The names of its two sets of weights in weights.csv."""
+IRIS_WEIGHTS = "iris-landmarks"
 
 
 class SegmentationModel(Section):
@@ -93,6 +94,10 @@ class Backend(Section):
         """None for a built-in backend."""
         return Path(self.backend).expanduser() if str(self.backend).endswith(".py") else None
 
+    def with_options[B: Backend](self: B, **defaults: Any) -> B:
+        """Returns the settings with these options, unless they have other values."""
+        return self.model_copy(update={"options": defaults | self.options})
+
 
 class OptionalBackend(Backend):
     """Settings of a stage that a dataset can do without."""
@@ -108,7 +113,7 @@ class Map(OptionalBackend):
 class AnnotatedMap(Map):
     """Settings of labels and instances, which some clips of a dataset may have as ground truth."""
 
-    prefer_given: bool = False
+    prefer_given: bool = True
     """Clips with ground truth in every frame keep it, and the backend runs only on the other clips."""
 
 
@@ -119,10 +124,10 @@ class Segmentation(AnnotatedMap):
     batch_size: Count = 4
     """Frames per batch. DINOv2 sees only some frames of a batch.
     With 1, it sees all, which takes two to three times as long."""
-    keep_given: bool = False
-    """Frames with ground truth keep it, and the backend labels only the others. false = it labels all, which flickers
-    less."""
-    fill_unlabelled: bool = False
+    keep_given: bool = True
+    """In the clips that the backend runs on, frames with ground truth keep it. false = it labels all their frames,
+    which flickers less."""
+    fill_unlabelled: bool = True
     """With `keep_given`, pixels without a label in a labelled frame get the predicted label."""
     votes: Annotated[int, Field(ge=0, le=30)] = 0
     """Against flicker, this many frames before and after each frame vote on its labels, along the optical flow.

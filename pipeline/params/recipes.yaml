@@ -55,13 +55,13 @@ overlays:
   edges:
     edges: {backend: canny}
   face:
-    edges: {backend: face_sketch, options: {iris_weights: iris-landmarks}}
+    edges: {backend: face_sketch}
   face, not other_trainer:
     train:
       augmentation: {blinks: 0.15}
   depth:
     extra_maps:
-      depth: {backend: transformers, options: {smooth: true}}
+      depth: {backend: transformers}
   pairs:
     synthesize: {save_input: true}
   person:
@@ -96,7 +96,6 @@ overlays:
     instances: {backend: given}
   sparse_labels:
     segmentation_model: {label_every: 1}
-    segmentation: {keep_given: true, fill_unlabelled: true}
   clustered_labels:
     segmentation_model: {architecture: dinov2}
     segmentation: {batch_size: 16, options: {light_lines: true}}  # DINOv2 sees a third of the frames of a large batch
@@ -153,10 +152,6 @@ overlays:
 
   # 5. Stills
 
-  stills:
-    segmentation: {prefer_given: true, keep_given: true}  # real videos beside the stills may lack labels
-  stills, given_instances:
-    instances: {prefer_given: true}
   stills, real_edges, not refiner:  # simulated motion is smoother than real motion, which leaves more flicker
     train:
       weights: {temporal_warp: 20.0}
@@ -322,8 +317,8 @@ quick_entries:
     source: {max_train: 20, max_test: 2}
     clips: {width: 224, height: 112, frames: 30, max_test_frames: 30, spread: true, max_repeated: null}
     segmentation_model: {architecture: fine, backbone_weights: efficientnet_lite0.ra_in1k, label_every: 1}
-    segmentation: {backend: trained}
-    instances: {backend: components}
+    segmentation: {backend: trained, prefer_given: false, keep_given: false}  # as in the paper
+    instances: {backend: components, prefer_given: false}
     optical_flow: &quick_flow {backend: opencv_dis}
     train: &quick_train
       generator: {architecture: unet, width: 16}
@@ -337,7 +332,8 @@ quick_entries:
     tags: [labels, stills]
     source: {max_train: 100, max_test: 3}
     clips: {width: 224, height: 112, frames: 6, max_test_frames: 20, spread: true}
-    instances: {backend: components, prefer_given: true}
+    segmentation: {backend: trained}
+    instances: {backend: components}
     dataset: {min_frames: 6}
     train: {<<: *quick_train, sequence_frames: 4, video_discriminator: {strides: [1]}}
   apolloscape:
@@ -375,8 +371,8 @@ comments:
   source.sequences: the split of each sequence, which you can edit
   source.group_by: the part of a path that names a group, such as a speaker
   source.test_groups: held out, also their later sequences
-  source.cut_bars: the footage has black bars, or was only sampled
-  source.skip_fades: the footage has fades or empty frames, or was only sampled
+  source.cut_bars: stills and published datasets are used as they are
+  source.skip_fades: stills, published datasets and plain footage are used as they are
   source.single_pass: the footage is long, so it is read only once
   source.footage: the files that are footage
   source.maps: the files of the maps that were found or named

@@ -51,8 +51,9 @@ class Paired(Section):
     use_numbers: bool = True
     """The numbers in file names count frames. They pair the files, and no clip crosses a gap in them.
     Frames that lack a file are left out. false = files are paired by their order."""
-    no_instance: Literal[0, 255] = 255
-    """The value of pixels without an object, in instance images of 8 bits."""
+    no_instance: Literal[0, 255] | None = None
+    """The value of pixels without an object, in instance images of 8 bits.
+    null = the first run writes the more frequent of the two."""
     instances_linked: bool = False
     """Whether an id in the instance images means the same object in all frames. false = objects are tracked, and get
     new ids."""

@@ -100,8 +100,8 @@ class Checkpoints(Section):
     """Copies of the generator at earlier steps, kept in the result. Each is a model: NAME@STEP."""
 
     every: Count = 1000
-    """Steps between two copies."""
-    keep: CountOrZero = 0
+    """Steps between two copies. `vid2vid new` spreads them over the training."""
+    keep: CountOrZero = 4
     """Number of copies to keep: the last ones."""
 
 

@@ -36,9 +36,9 @@ class VideoFiles(SequenceLimits, OwnFiles):
     """CSV file in the project, which `vid2vid new` writes, with the columns sequence and split.
     `train` follows the settings that begin with `test`, `train_only` ignores `test_frames`, `test` is all for testing,
     and `none` is left out. A sequence without a row follows its published split."""
-    cut_bars: bool = False
+    cut_bars: bool = True
     """Cut off black bars that all frames of a file have. Portraits and cut-out people get them back."""
-    skip_fades: bool = False
+    skip_fades: bool = True
     """Leave out empty frames, fades from and to them, and title cards."""
     cut_at_gaps: bool = True
     """A gap of more than half a second in the timestamps ends a shot. false = repeated frames fill it."""

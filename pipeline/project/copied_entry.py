@@ -69,8 +69,8 @@ def label_settings(source: params.Frames | params.Paired, palette: str) -> Chang
     if isinstance(source, params.Paired) and labels and source.palette:
         if not (instances := images("train_inst", "test_inst")):
             new_settings["instances"] = {"backend": "components"}
-        elif (background := find_background_id(instances, source.no_instance)) != source.no_instance:
-            new_settings["source"]["no_instance"] = background
+        else:
+            new_settings["source"]["no_instance"] = find_background_id(instances)
     return new_settings
 
 

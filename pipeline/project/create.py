@@ -13,7 +13,8 @@ from pipeline.io import outputs
 from pipeline.io.images.files import IMAGES
 from pipeline.io.video.files import COMMON, VIDEOS
 from pipeline.params import defaults, yaml_file
-from pipeline.project import machine, stage_files
+from pipeline.params.file import load
+from pipeline.project import edit_params, machine, stage_files
 from pipeline.runtime import log
 
 IGNORED_BY_GIT = (
@@ -45,14 +46,34 @@ datasets: {}
 
 
 def create_if_missing() -> None:
-    """Does nothing if this folder is a project.
+    """Creates what this folder lacks to be a project.
 
-    Never changes a file that is there, except for lines that it adds to .gitignore.
+    It only adds to files that are there: lines to .gitignore, and top sections to params.yaml.
     """
-    if paths.PARAMS.exists():
+    written = load(paths.PARAMS) if paths.PARAMS.exists() else None
+    stages = paths.DVC_YAML.read_text(encoding="utf-8") if paths.DVC_YAML.exists() else ""
+    if written and written.has_top_sections and (stages or not written.has_versions):  # a clone has no versions
         return
-    if paths.DVC_YAML.exists() and stage_files.BEGINNING not in paths.DVC_YAML.read_text(encoding="utf-8"):
+    if stages and stage_files.BEGINNING not in stages:
         raise InputError(f"{paths.DVC_YAML} belongs to another project: run the command in a folder without this file")
+    if written:
+        _add_top_sections(with_versions=stage_files.IN_CLONE not in stages)
+    if not (written and stages):
+        _create()
+
+
+def _add_top_sections(*, with_versions: bool) -> None:
+    new = edit_params.loads(new_params())
+    with edit_params.editing() as content:
+        absent = [name for name in new if name not in content and (with_versions or name != "versions")]
+        content.update({name: new[name] for name in absent})
+        if absent:
+            content.yaml_set_comment_before_after_key(absent[0], before="\nThe defaults, which datasets can change.")
+        for name in [name for name in new["machine"] if name not in content["machine"]]:  # DVC looks some up
+            edit_params.put(content, ["machine", name], new["machine"][name])
+
+
+def _create() -> None:
     has_git = shutil.which("git") is not None
     problem = _git("rev-parse", "--git-dir") if has_git else ""
     new_repository = "not a git repository" in problem  # git also refuses repositories of other users
@@ -70,8 +91,10 @@ def create_if_missing() -> None:
         Path(name).write_text(files[name])
     _add_lines(Path(".gitignore"), IGNORED_BY_GIT)
     _add_lines(Path(".dvcignore"), IGNORED_BY_DVC)
+    if not paths.PARAMS.exists():
+        with outputs.replacing(paths.PARAMS) as file:
+            file.write_text(new_params(), encoding="utf-8")
     stage_files.write()
-    paths.PARAMS.write_text(new_params(), encoding="utf-8")
     if new_repository:
         problem = _commit(
             [*map(str, (paths.PARAMS, paths.DVC_YAML, stage_files.PLOT_TEMPLATE)), ".gitignore", ".dvcignore", *new]

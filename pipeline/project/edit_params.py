@@ -44,7 +44,7 @@ def editing(then: Callable[[], None] = lambda: None) -> Iterator[CommentedMap]:
         with Store(paths.store()).locked(str(paths.PARAMS.resolve())):
             text = yaml_file.text(paths.PARAMS)
             values = yaml_file.values(text, paths.PARAMS)
-            content = _load(text)
+            content = loads(text)
             before = _dump(content)
             yield content
             if (after := _dump(content)) == before:
@@ -135,7 +135,7 @@ def _set(mapping: CommentedMap, name: str, value: Any) -> None:
     own = [key for key, _ in mapping.non_merged_items()]
     last = name if name in own else next(reversed(own), None)
     lines = _take_lines_after(mapping, last) if last else ""
-    mapping[name] = _load(yaml_file.in_one_line(value)) if type(value) in (dict, list) else value
+    mapping[name] = loads(yaml_file.in_one_line(value)) if type(value) in (dict, list) else value
     _add_lines_after(mapping, name, lines)
 
 
@@ -144,13 +144,13 @@ def copy_entry(text: str, sections: list[str], name: str) -> CommentedMap:
 
     Aliases become their values.
     """
-    content = _load(text)
+    content = loads(text)
     entries = next(content[section] for section in sections if name in (content.get(section) or {}))
     _take_lines_after(entries, name)
     return _expand_aliases(entries[name])
 
 
-def _load(text: str) -> Any:
+def loads(text: str) -> Any:
     yaml = YAML()
     yaml.preserve_quotes = True
     content = yaml.load(text)

@@ -17,8 +17,8 @@ from pipeline.errors import InputError, format_names, short_repr
 from pipeline.inference import provenance
 from pipeline.params import yaml_file
 from pipeline.params.file import Params, check_name, load
-from pipeline.params.model_types import has_ability
 from pipeline.params.sources import raw_path
+from pipeline.params.training import Checkpoints
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import find_sequences
@@ -38,9 +38,6 @@ from pipeline.weights import hub
 
 MAX_LEFT_OUT = 0.05
 """`clips.max_left_out` of a new dataset, above the share that is known to be bad. More suggests a wrong setting."""
-
-CHECKPOINTS = 4
-"""A new dataset keeps this many, spread over its training."""
 
 
 def run(
@@ -310,8 +307,8 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool, copied: dict[str, 
             require_new(name, edit_params.parsed(content))
         edit_params.put(content, ["datasets", name], entry, first=True)
         added = edit_params.parsed(content).entry(name)
-        if not is_copy and has_ability(added.model_type, "saved_steps"):
-            _keep_checkpoints(entry, added.train)
+        if not is_copy and added.train.checkpoints == Checkpoints():
+            _spread_checkpoints(entry, added.train)
         concise_entry.explain_steps(entry["train"], added.train)
         concise_entry.drop_defaults(entry, name, edit_params.parsed(content))
         concise_entry.explain_derived(entry, copied)
@@ -319,8 +316,7 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool, copied: dict[str, 
     create.ignore_footage(load(paths.PARAMS).entry(name).source)
 
 
-def _keep_checkpoints(entry: CommentedMap, train: params.Train) -> None:
-    if not train.checkpoints.keep:
-        checkpoints = CommentedMap(every=max(1, int(float(f"{train.total_steps / CHECKPOINTS:.2g}"))), keep=CHECKPOINTS)
-        checkpoints.fa.set_flow_style()
-        entry["train"].setdefault("checkpoints", checkpoints)
+def _spread_checkpoints(entry: CommentedMap, train: params.Train) -> None:
+    checkpoints = CommentedMap(every=max(1, int(float(f"{train.total_steps / train.checkpoints.keep:.2g}"))))
+    checkpoints.fa.set_flow_style()
+    entry["train"].setdefault("checkpoints", checkpoints)

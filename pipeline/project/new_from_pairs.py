@@ -57,7 +57,7 @@ def run(
     for given in track(given_inputs, "checking the inputs", len(given_inputs)):
         given.paired()  # raises InputError for another shape
     notice_all(pair_checks.alignment_warnings(given_inputs))
-    options: dict[str, bool | str] = {"smooth": True, "bicubic": True, "direct": True}
+    options: dict[str, bool | str] = {"smooth": True, "bicubic": True}
     if as_shown := any(_is_ordinary_footage(given.paired().maps) for given in given_inputs[:COMPARED_SEQUENCES]):
         options["as_shown"] = True
         given_inputs = [replace(given, as_shown=True) for given in given_inputs]

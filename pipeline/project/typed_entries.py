@@ -1,4 +1,4 @@
-"""Makes entries that were typed into params.yaml known to DVC and git, and fixes their splits."""
+"""Makes entries that were typed into params.yaml known to DVC and git, and fixes what they leave to their footage."""
 
 from collections.abc import Iterator
 from contextlib import suppress
@@ -9,7 +9,7 @@ from pipeline.engine.checks.split_leaks import folders_of_people
 from pipeline.errors import InputError, format_names
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
-from pipeline.preprocessing.clips.sources import find_sequences
+from pipeline.preprocessing.clips.sources import find_sequences, paired
 from pipeline.project import copied_entry, create, edit_params, stage_files
 from pipeline.project.raw_data import sequence_table
 from pipeline.project.raw_data.held_out_groups import GroupChoice
@@ -17,11 +17,13 @@ from pipeline.runtime import log
 
 
 def register(dataset: str) -> None:
-    """Completes all entries, because DVC refuses the whole project if one lacks a section.
+    """Creates the project around a typed params.yaml.
 
+    Completes all entries, because DVC refuses the whole project if one lacks a section.
     These, and a `dataset` that has never been scanned, are declared in dvc.yaml, and git ignores their footage.
     """
     all_params = load(paths.PARAMS)
+    create.create_if_missing()
     names = [*all_params.incomplete()]
     if names:
         with edit_params.editing() as content:
@@ -38,19 +40,27 @@ def register(dataset: str) -> None:
             create.ignore_footage(all_params.entry(name).source)
     for name in dict.fromkeys([*names, dataset] if dataset in all_params.datasets() else names):
         with suppress(InputError):
-            _write_split(name, load(paths.PARAMS).entry(name).source)
+            _write_choices(name, load(paths.PARAMS).entry(name).source)
 
 
-def _write_split(name: str, source: params.Source) -> None:
-    """Writes the split into an entry that leaves it open, so that further footage cannot change it."""
+def _write_choices(name: str, source: params.Source) -> None:
+    """Writes the split and `no_instance` into an entry that leaves them open, so that no later footage changes them."""
     if not isinstance(source, params.Frames | params.Videos | params.FaceForensics | params.Paired):
         return
     is_open = source.test_frames is None and not getattr(source, "splits", None)
-    if is_open and (settings := _choose_split(name, source)):
+    if settings := (_choose_split(name, source) if is_open else {}) | _choose_no_instance(source):
         with edit_params.editing() as content:
             for setting, value in settings.items():
                 edit_params.put(content, ["datasets", name, "source", setting], value)
-        log.say(f"Added the split to {name} in {paths.PARAMS}: {', '.join(f'{k}: {v}' for k, v in settings.items())}")
+        log.say(f"Added to {name} in {paths.PARAMS}: {', '.join(f'{k}: {v}' for k, v in settings.items())}")
+
+
+def _choose_no_instance(source: params.Source) -> dict[str, Any]:
+    if not (isinstance(source, params.Paired) and source.no_instance is None):
+        return {}
+    path = paths.raw(source.path)
+    sequences = [one for one in find_sequences(source, raw_files.names(path)) if one.truth.get("instance")]
+    return {"no_instance": paired.no_instance(sequences, path)} if sequences else {}
 
 
 def _choose_split(

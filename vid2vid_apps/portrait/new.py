@@ -31,6 +31,7 @@ PORTRAIT_TRAINING: dict[str, Any] = {
     "weights": {"reconstruction": 10.0},
     "save_every": 100,
     "preview_every": 250,
+    "checkpoints": {"keep": 0},
 }
 QUICK_PORTRAIT = recipes.Budget(pixels=0, train_frames=600, test_frames=60)
 GOOD_PORTRAIT = replace(QUICK_PORTRAIT, train_frames=3000)

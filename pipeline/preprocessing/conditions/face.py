@@ -20,6 +20,7 @@ from pipeline.io import arrays
 from pipeline.io.annotations import keypoint_files
 from pipeline.io.exclusions import included_names
 from pipeline.io.images.pixels import Picture
+from pipeline.params.preprocessing import IRIS_WEIGHTS
 from pipeline.preprocessing import eyes, face_sketch
 from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.sources import SourceFrame
@@ -37,7 +38,6 @@ HEAD = slice(0, 31)
 """Landmarks of the jaw, the brows and the bridge of the nose, which show how the head is held."""
 EYES_AND_TEETH = [7, 8, 9, 10, 13, 14]
 """The channels with the distances to the eyelids and to the inside of the lips."""
-IRIS_WEIGHTS = "iris-landmarks"
 
 VIEWS = "training_edges"
 """A fitted video stores this array instead of sketches. Its attribute `views` has an index into it for each frame."""

@@ -56,6 +56,8 @@ DOUBLED = 1.9
 FINDING_TITLE = "finding bars and fades"
 FEW_SEQUENCES = 3
 """With more, one progress bar counts the sequences, in place of one for the frames of each."""
+UNTRIMMED = {"cut_bars": False, "skip_fades": False}
+"""While the source is chosen, sequences are opened without a search through all their frames."""
 
 
 @dataclass(frozen=True)
@@ -75,12 +77,12 @@ def find(
 
     Also returns what is wrong with each damaged sequence. Raises InputError if all are damaged.
     """
-    source = _choose_source(name, path, files, task, all_params, choices or Choices())
+    source = _choose_source(name, path, files, task, all_params, choices or Choices())  # it is UNTRIMMED
     overlooked_depth.check(source, files, task, choices or Choices())
     if isinstance(source, params.Frames) and (source.stills or not source.scene_threshold):
         return source, {}  # stills and published datasets are used as they are
     if isinstance(source, params.Videos) and source.single_pass:  # the stage looks at the frames
-        return source.model_copy(update={"cut_bars": True, "skip_fades": True}), {}
+        return source.model_copy(update=dict.fromkeys(UNTRIMMED, True)), {}
     sequences = find_sequences(source.model_copy(update={"scene_threshold": None}), files)
     trims, damaged = [], {}
     for sequence in track(sequences, FINDING_TITLE if len(sequences) > FEW_SEQUENCES else "", len(sequences)):
@@ -92,9 +94,8 @@ def find(
             damaged[sequence.name] = str(error)
     if damaged and not trims:
         raise InputError("\n".join(damaged.values()))
-    has_fades = any(trim.kept.any() for trim in trims) and not all(trim.kept.all() for trim in trims)
-    has_bars = any(trim.picture != trim.whole for trim in trims)
-    return source.model_copy(update={"cut_bars": has_bars, "skip_fades": has_fades}), damaged
+    is_plain = not any(trim.kept.any() for trim in trims)  # all its frames would count as empty
+    return source.model_copy(update={"cut_bars": True, "skip_fades": not is_plain}), damaged
 
 
 def _find_trim(sequence: SourceSequence, root: Path, progress_title: str) -> trimming.Trim:
@@ -204,7 +205,7 @@ def _image_source(path: Path, images: FoundImages, task: Task, all_params: Param
         settings["frames_per_second"] = rate
     if layout.labels and not images.uses_labels:
         notice(f"The label images in {layout.labels} are not used: only --task street learns from labels.")
-    return _from_catalog(params.Frames, "camvid", all_params, **settings)
+    return _from_catalog(params.Frames, "camvid", all_params, **settings, **UNTRIMMED)
 
 
 def _files_except_maps(files: list[str], choices: Choices) -> list[str]:
@@ -276,7 +277,7 @@ def _video_source(
         if path.is_dir()
         else {}
     )
-    source = _from_catalog(params.Videos, "videos", all_params, path=str(path), **settings)
+    source = _from_catalog(params.Videos, "videos", all_params, path=str(path), **settings, **UNTRIMMED)
     videos = footage_files(source, files)
     rows = [SequenceRow(video, split) for video, split in published_splits.splits_of_files(root, files, videos).items()]
     split = sequence_table.choose(name, rows, path, is_chosen=False, few=choices.few_sequences, groups=choices.groups)

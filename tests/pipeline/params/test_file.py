@@ -8,6 +8,7 @@ from models.image_generator import FrameByFrame
 from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.errors import InputError
+from pipeline.params import defaults
 from pipeline.params.file import load, parse
 from tests.support.settings import PATH, REMOVED, changed
 
@@ -17,6 +18,34 @@ def test_all_entries_of_params_yaml_are_valid():
     assert all_params.datasets() == ["sample-street", "smoke"]
     for name in [*all_params.datasets(), *all_params.catalog()]:
         all_params.entry(name)
+
+
+def test_the_top_of_params_yaml_is_current():
+    assert PATH.read_text() == defaults.repository_text(), "run `make params-yaml`"
+
+
+def test_absent_sections_and_settings_have_the_defaults_of_their_classes():
+    absent = dict.fromkeys(defaults.TOP_SECTIONS.keys() - {"train"}, REMOVED) | {"train.generator": REMOVED}
+    for name in load(PATH).catalog():
+        assert changed(absent).entry(name) == load(PATH).entry(name)
+    assert changed(absent).machine == params.Machine()
+    assert load(PATH).default_section(params.Train) == params.Train()
+
+
+@pytest.mark.parametrize(
+    ("section", "written", "options"),
+    [
+        ("edges", {"backend": "face_sketch"}, {"iris_weights": "iris-landmarks"}),
+        ("edges", {"backend": "face_sketch", "options": {"iris_weights": None}}, {"iris_weights": None}),
+        ("depth", {"backend": "transformers", "options": {"weights": "w"}}, {"weights": "w", "smooth": True}),
+        ("depth", {"backend": "given", "options": {"smooth": True}}, {"smooth": True, "direct": True}),
+        ("depth", {"backend": "given", "options": {}}, {}),
+    ],
+)
+def test_an_entry_names_default_options_but_a_stored_description_does_not_get_them(section, written, options):
+    place, cls = ("edges", params.Edges) if section == "edges" else ("extra_maps.depth", params.ExtraMap)
+    assert changed({f"datasets.smoke.{place}": written}).entry("smoke").section(section).options == options
+    assert cls.model_validate(written).options == written.get("options", {})
 
 
 def test_data_set_overrides_single_settings():
@@ -39,7 +68,6 @@ def test_other_backend_does_not_inherit_options():
         ({"optical_flow.scal": 1}, "datasets.smoke.optical_flow.scal: unknown parameter; did you mean scale?"),
         ({"train.generator.blcks": 1}, "datasets.smoke.train.generator.blcks: unknown parameter; did you mean blocks?"),
         ({"train.gan": "wgan"}, "datasets.smoke.train.gan is 'wgan': input should be 'lsgan' or 'hinge'"),
-        ({"train.steps": REMOVED, "datasets.smoke.train.steps": REMOVED}, "datasets.smoke.train.steps is missing"),
         ({"datasets.smoke.train.steps": "220"}, "datasets.smoke.train.steps is '220': input should be a valid integer"),
         ({"datasets.smoke.train.steps": -1}, "datasets.smoke.train.steps is -1: input should be greater than 0"),
         ({"datasets.smoke.train.learning_rate": float("nan")}, "learning_rate is nan: input should be a finite number"),

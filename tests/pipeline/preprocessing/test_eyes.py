@@ -4,9 +4,10 @@ import numpy as np
 import pytest
 
 from pipeline.io import video
+from pipeline.params.preprocessing import IRIS_WEIGHTS
 from pipeline.preprocessing import eyes, face_sketch
 from pipeline.preprocessing.backends.edges import face_sketch as backend
-from pipeline.preprocessing.conditions.face import IRIS_WEIGHTS, transfer_movements
+from pipeline.preprocessing.conditions.face import transfer_movements
 from pipeline.vision.frame_gaps import smooth_over_time
 from tests.support.face_landmarks import with_eyes
 

@@ -34,6 +34,7 @@ def build(
     `layer`: the layer, part or channel of EXR files. By default, the name of the map chooses it.
 
     `direct`: with `smooth`, scale in one step, as inference does. Otherwise, maps first get the size of the footage.
+    A dataset has true, unless it says otherwise.
 
     `as_shown`: read colour videos and images as `read_video` does: with 8 bits, HDR as SDR, and transparency as black.
     """

@@ -35,6 +35,7 @@ def build(
     `weights`: OWNER/MODEL@COMMIT on the Hugging Face hub, or a folder that `save_pretrained` has written.
 
     `smooth`: scale the maps bilinearly, as the makers of the models do. Otherwise, the nearest pixel is taken.
+    A dataset has true, unless it says otherwise.
     """
     network, processor = load_once(_load, path_of(weights), device)
     frames = arrays.reading(clips / "frames.zip")["rgb"]

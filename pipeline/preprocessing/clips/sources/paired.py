@@ -65,11 +65,8 @@ def find_sequences(source: params.Paired, files: list[str]) -> list[SourceSequen
             f"source.path: there is no train_B, test_B, train_img or test_img with images in {source.path}"
         )
     pairing.say_gaps([sequence.files for sequence in sequences], use_numbers=source.use_numbers)
-    if source.no_instance == NO_OBJECT and no_instance(sequences, paths.raw(source.path)) == 0:
-        notice(
-            "Most pixels of the instance images are 0, and are taken for one object, "
-            "unless you set source.no_instance to 0"
-        )
+    if source.no_instance is None and no_instance(sequences, paths.raw(source.path)) == 0:
+        return find_sequences(source.model_copy(update={"no_instance": 0}), files)
     return sequences
 
 
@@ -105,7 +102,9 @@ def _find_in_folder(source: params.Paired, files: list[str], split: str, frames_
         "palette": palette,
     }
     if "inst" in truth:
-        common |= copy_settings(source, {"no_instance", "instances_linked"}, omit_defaults=True)
+        common |= copy_settings(source, {"instances_linked"}, omit_defaults=True)
+        if source.no_instance == 0:
+            common["no_instance"] = 0
     result, unpaired = [], []
     sequences = {*frames} if split == "test" else {*frames}.union(*truth.values())
     for sequence in sorted(sequences):
