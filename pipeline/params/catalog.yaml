@@ -639,7 +639,7 @@ catalog:
       optimizer: adamw
       learning_rate: 0.0003
       save_every: 200
-    segmentation: {weights_from: cityscapes-fast, batch_size: 1, votes: 2}
+    segmentation: {weights_from: cityscapes-fast, batch_size: 1, keep_given: false, votes: 2}
     instances: {backend: components, min_pixels: 400, batch_size: 1}
     optical_flow: {strides: [1], scale: 0.25, round_trip: false, binary_confidence: true}
     dataset: {min_frames: 6}

@@ -232,7 +232,7 @@ def apply_trim(footage: Footage, sequence: SourceSequence, trim: Trim | None) ->
     box = trim.picture if cut_bars else trim.whole
     kept = trim.kept if skip_fades else np.ones_like(trim.kept)
     if not kept.any():
-        raise BadFootage(f"{sequence.name}: all frames are empty: remove it from the footage")
+        raise BadFootage(f"{sequence.name}: all frames are empty: remove it, or set source.skip_fades to false")
     if box != trim.whole:
         sizes = f"{box.width}x{box.height} of {trim.whole.width}x{trim.whole.height}"
         notice(
@@ -244,7 +244,7 @@ def apply_trim(footage: Footage, sequence: SourceSequence, trim: Trim | None) ->
             f"{sequence.name}: frames {frames} are empty, fade or show a title, and are left out; source.skip_fades: "
             "false keeps them"
         )
-    whole = keep_frames(footage, kept)
+    whole = footage if kept.all() else keep_frames(footage, kept)
     return replace(
         whole,
         frames=(fit(frame, box, box.width, box.height) for frame in whole.frames),

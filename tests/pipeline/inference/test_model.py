@@ -92,11 +92,11 @@ def test_a_person_of_an_upright_video_is_put_into_the_frame_of_the_training_and_
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("options", [{}, {"iris_weights": "iris-landmarks"}])
+@pytest.mark.parametrize("options", [{"iris_weights": None}, {}])
 def test_a_hidden_face_is_held(project, shared_data, capsys, options):
     notice.cache_clear()
     edges = {"backend": "face_sketch", "options": options}
-    add(MapKind(FaceCondition(bool(options))), "faceforensics", edges=edges, clips={"width": 96, "height": 96})
+    add(MapKind(FaceCondition(not options)), "faceforensics", edges=edges, clips={"width": 96, "height": 96})
     random = np.random.default_rng(0)
     for stage in ("clips", "edges"):
         (paths.stage("mine", stage) / "a").mkdir(parents=True)
@@ -106,7 +106,7 @@ def test_a_hidden_face_is_held(project, shared_data, capsys, options):
     arrays.write(
         paths.stage("mine", "edges") / "a/edges.zip",
         {},
-        **eyes.as_arrays(random.uniform(20, 70, (2, 70 if options else 68, 2)).astype(np.float32)),
+        **eyes.as_arrays(random.uniform(20, 70, (2, 68 if options else 70, 2)).astype(np.float32)),
     )
     frames = list(vid2vid.read_video(SHARED / "inputs/driver-face-hidden/driver.mp4"))[35:51]
     assert elsewhere(iter(frames)).shape == (16, 96, 96, 3)

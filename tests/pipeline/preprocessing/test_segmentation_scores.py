@@ -70,7 +70,7 @@ def test_unlabelled_pixels_can_get_the_predicted_label(tmp_path, monkeypatch, fi
         "pipeline.preprocessing.backends.load", lambda *_, **__: Labels(PALETTE, lambda _: predicted[None])
     )
     p = params.Segmentation(
-        backend="trained", options={}, weights_from="x", batch_size=1, keep_given=True, fill_unlabelled=fill
+        backend="trained", options={}, weights_from="x", batch_size=1, prefer_given=False, fill_unlabelled=fill
     )
     segmentation.run_clip(clips / "b", tmp_path, p, StageContext(tmp_path))
     expected = [predicted[0], *HALF[1:]] if fill else partial

@@ -63,7 +63,7 @@ def test_the_stage_votes_neither_across_cuts_nor_on_true_labels(tmp_path, monkey
     arrays.write(tmp_path / "segmentation.zip", about, label=np.full_like(label, 5))
     found = (np.full_like(label[0], id_) for id_ in (1, 1, 1, 1, 2))
     monkeypatch.setattr(backends, "load", lambda p, **_: Labels(PALETTE, lambda rgb: [next(found) for _ in rgb]))
-    p = params.Segmentation(backend="trained", options={}, weights_from="a", batch_size=3, votes=3)
+    p = params.Segmentation(backend="trained", options={}, weights_from="a", batch_size=3, votes=3, keep_given=False)
     (out := tmp_path / "out").mkdir()
     segmentation.run_clip(tmp_path, tmp_path, p.model_copy(update=settings), StageContext(out))
     assert arrays.reading(out / "segmentation.zip")["label"][:].mean(axis=(1, 2)).tolist() == expected

@@ -124,7 +124,7 @@ def test_names_of_weights():
         (
             "paired_faces",
             {"catalog.paired_faces.edges.backend": "face_sketch"},
-            MEDIAPIPE | {SCORES, "mobilenetv2_100.ra_in1k"},
+            MEDIAPIPE | {SCORES, "mobilenetv2_100.ra_in1k", "iris-landmarks"},
         ),
         ("edges", {"catalog.edges.edges.backend": "hed"}, {SCORES, "mobilenetv2_100.ra_in1k", "hed-bsds500"}),
     ],

@@ -20,7 +20,7 @@ from tests.support.sample_street import source
 
 
 def clips(frames: int, **values: object) -> params.Clips:
-    return params.Clips(**{"width": 64, "height": 32, "crop": None, "frames": frames, "stride": None, **values})
+    return params.Clips(**{"width": 64, "height": 32, "frames": frames, "max_repeated": None, **values})
 
 
 @pytest.mark.parametrize(

@@ -14,6 +14,7 @@ from tests.support.raw_folder import footage, grey, ids, sequences_by_name, spli
 def source(**changes: object) -> params.Frames:
     values = {
         "kind": "frames",
+        "skip_fades": False,  # the frames are plain
         "path": ".",
         "frames": "images",
         "labels": "labels",

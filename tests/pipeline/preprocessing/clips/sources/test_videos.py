@@ -23,6 +23,7 @@ STEP = 8
 
 def source(**changes: object) -> params.Videos:
     values = {"kind": "videos", "path": ".", "frames_per_second": None, "scene_threshold": None, "splits": None}
+    values |= {"cut_bars": False, "skip_fades": False}  # the frames are plain
     return params.Videos(**{**values, "test_videos": [], "test_frames": 0, **changes})
 
 
