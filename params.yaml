@@ -25,7 +25,6 @@ clips:
   max_test_frames: null
   max_repeated: 0.8
   storage: lossless   # lossless | video
-  video_format: 2   # 1 | 2
   fit_to_shots: false
   skip_short: false
   same_orientation: false
@@ -45,7 +44,6 @@ segmentation_model:
   max_side: null
   label_every: 10
   parts: 16
-  join_kinds: true
   crop: null
   scale_range: [1.0, 1.5]
   balance: 0.5
@@ -73,7 +71,6 @@ instances:
   prefer_given: true
   min_pixels: 20
   batch_size: 4
-  match_synonyms: true
 
 optical_flow:
   backend: opencv_dis
@@ -92,8 +89,6 @@ pose:
   missing: cut   # refuse | cut | keep
   people: 1
   skeleton: openpose   # openpose | dwpose
-  track_hands: true
-  skip_confirmed: true
   batch_size: 4
 
 edges:
@@ -207,13 +202,11 @@ train:
     spacing: [1]
     drop_parts: 0.0
     add_things: 0
-    whole_things: true
     drop_edges: 0.0
     blinks: 0.0
     drop_reference: 0.0
     recolour: 0.0
   ema_decay: 0.0
-  ema_debias: true
   validation:
     every: null
     clips: 1
@@ -260,7 +253,6 @@ tables:
   methods: [vid2vid, pix2pix_hd, covst, no_warping]
   seeds: [1]
   long_frames: 600
-  from_train: true
 
 # A dataset with the line `<<: *unchanged` gets these empty sections, which keep the defaults.
 # All are aliases of one value on purpose: `dvc exp run -S` then fails for a section that the dataset does not list.

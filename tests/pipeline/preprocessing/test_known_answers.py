@@ -18,7 +18,6 @@ from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, palettes
 from pipeline.io.keypoints import COCO_BODY, expand_keypoints
-from pipeline.params.file import load_or_released
 from pipeline.preprocessing import backends
 from pipeline.preprocessing import instances as instances_stage
 from pipeline.preprocessing.backends.optical_flow import opencv_dis, ptlflow, torchvision_raft
@@ -38,7 +37,8 @@ PALETTE = palettes.load("sample_street")
 
 
 def section(cls, name, **options):
-    return load_or_released().default_section(cls).model_copy(update={"backend": name, "options": options})
+    own = {"prefer_given": False} if cls is params.Instances else {}
+    return cls(backend=name, options=options, **own)
 
 
 def assert_verdict(verdict, cause):
