@@ -49,17 +49,17 @@ def pairs(degrade):
 PAIRS = "--task pairs --input A --target B"
 README = "The figures of the README"
 FIGURES = {
-    ("Custom generators", "the default"): (write_video, LARGE, "--task edges --resolution low", "4b5b1106"),
-    ("Reference frames", "edges, 480p"): (write_video, LARGE, "--task edges --resolution 480p --reference", "b19f2ccf"),
-    ("Reference frames", "poses"): (write_video, LARGE, "--task person --reference", "78f4b80c"),
-    ("Reference frames", "faces"): (write_video, LARGE, "--task face --reference", "ee0637fa"),
-    (README, "denoising"): (pairs(np.copy), LARGE, PAIRS, "fcf47085"),
-    (README, "upscaling"): (pairs(lambda frames: frames[:, 2::4, 2::4]), LARGE, PAIRS, "3f4dacf8"),
-    (README, "edges to video"): (write_video, LARGE, "--task edges", "3884b47c"),
-    ("Faces", "irises"): (write_video, LARGE, "--task face", "822a1bae"),
-    ("Pairs", "colour"): (pairs(grey), SMALL, f"{PAIRS} --resolution low", "10dd9b0c"),
-    ("Fine-tuning", "CamVid"): (write_labelled, SMALL, "--task street", "de4597c7"),
-    ("Places", "highway"): (write_video, LARGE, "--task street", "cac1b997"),
+    ("Custom generators", "the default"): (write_video, LARGE, "--task edges --resolution low", "48c791b5"),
+    ("Reference frames", "edges, 480p"): (write_video, LARGE, "--task edges --resolution 480p --reference", "72b84a87"),
+    ("Reference frames", "poses"): (write_video, LARGE, "--task person --reference", "46269529"),
+    ("Reference frames", "faces"): (write_video, LARGE, "--task face --reference", "8f776b53"),
+    (README, "denoising"): (pairs(np.copy), LARGE, PAIRS, "f01596ac"),
+    (README, "upscaling"): (pairs(lambda frames: frames[:, 2::4, 2::4]), LARGE, PAIRS, "1e17392f"),
+    (README, "edges to video"): (write_video, LARGE, "--task edges", "02eefd67"),
+    ("Faces", "irises"): (write_video, LARGE, "--task face", "c3df97c1"),
+    ("Pairs", "colour"): (pairs(grey), SMALL, f"{PAIRS} --resolution low", "4f5867c9"),
+    ("Fine-tuning", "CamVid"): (write_labelled, SMALL, "--task street", "c8e7e61c"),
+    ("Places", "highway"): (write_video, LARGE, "--task street", "03dec6c6"),
 }
 
 
