@@ -115,7 +115,7 @@ class AnnotatedMap(Map):
 
 
 class Segmentation(AnnotatedMap):
-    backend: str | None = "trained"
+    backend: str | None = "trained"  # type: ignore[assignment]
     weights_from: str
     """Dataset whose segmentation model labels the frames and scores the synthesized videos."""
     batch_size: Count = 4
@@ -137,7 +137,7 @@ class Segmentation(AnnotatedMap):
 class Instances(AnnotatedMap):
     retired = frozenset({"match_synonyms"})
 
-    backend: str | None = "components"
+    backend: str | None = "components"  # type: ignore[assignment]
     min_pixels: Count = 20
     """Objects with fewer pixels are ignored."""
     batch_size: Count = 4
