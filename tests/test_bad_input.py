@@ -21,7 +21,7 @@ from pipeline.project import new_dataset
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, REPOSITORY, change_params
 
 FOUR_FRAMES = {
-    "source": {"test_frames": 4},
+    "source": {"test_frames": 4, "skip_fades": False},  # the frames are plain
     "clips": {"width": 32, "height": 24, "frames": 4, "max_left_out": 0.0},
     "train": {
         "window_frames": 3,
@@ -112,7 +112,7 @@ def test_a_missing_gpu_is_found_before_any_work(frames, capsys):
     ("old", "new", "sentence"),
     [
         ("steps: 4, batch_size", "steps: 10,000, batch_size", r"line \d+ has 10,000: write numbers without a comma"),
-        ("{min_pixels: 4}", "{options: {a: 0,5, b: 1,5}}", r"line \d+ has 0,5: write numbers without a comma"),
+        ("{min_pixels: 4,", "{options: {a: 0,5, b: 1,5},", r"line \d+ has 0,5: write numbers without a comma"),
         ("  decay_from: 0.5", "  decay_from: 0,5", "decay_from is '0,5': write numbers without a comma"),
         ("imagenet_norm: false", "imagenet_norm: off", "imagenet_norm is 'off': YAML reads this as text: write false"),
         ("  compile: false", "  compile: off", "must be true, false or auto"),

@@ -371,7 +371,7 @@ comments:
   source.sequences: the split of each sequence, which you can edit
   source.group_by: the part of a path that names a group, such as a speaker
   source.test_groups: held out, also their later sequences
-  source.cut_bars: stills and published datasets are used as they are
+  source.cut_bars: stills, published datasets and pairs without bars are used as they are
   source.skip_fades: stills, published datasets and plain footage are used as they are
   source.single_pass: the footage is long, so it is read only once
   source.footage: the files that are footage

@@ -29,6 +29,8 @@ def add_untrained(kind: MapKind, source: str = "videos", **sections: dict) -> No
     chosen = load(paths.PARAMS).entry(source).source.model_dump() | (
         {"test_share": 0.0} if source == "faceforensics" else {}
     )
+    if "cut_bars" in chosen:  # tiny test videos may look like bars
+        chosen["cut_bars"] = False
     new_dataset.add("mine", {"source": chosen, "clips": {"width": 48, "height": 32}, **NO_LABELS, **sections})
     save_untrained(paths.stage("mine", "train"), kind)
     manifest.write(paths.stage("mine", "clips"), [{"clip": "a", "split": "train", "key": "a"}])

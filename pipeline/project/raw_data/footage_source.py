@@ -95,7 +95,9 @@ def find(
     if damaged and not trims:
         raise InputError("\n".join(damaged.values()))
     is_plain = not any(trim.kept.any() for trim in trims)  # all its frames would count as empty
-    return source.model_copy(update={"cut_bars": True, "skip_fades": not is_plain}), damaged
+    # At inference, bars are looked for in the input. That of a pair may be a drawing with empty margins.
+    cut_bars = task.name != "pairs" or any(trim.picture != trim.whole for trim in trims)
+    return source.model_copy(update={"cut_bars": cut_bars, "skip_fades": not is_plain}), damaged
 
 
 def _find_trim(sequence: SourceSequence, root: Path, progress_title: str) -> trimming.Trim:

@@ -54,7 +54,7 @@ def test_recordings_and_crops_that_do_not_fit(footage, capsys):  # noqa: F811
         (footage / f"labels/seq00/{t}.png").rename(footage / f"labels/seq00/drive{t // 5}_{t % 5:04d}.png")
     assert check_data.run("mine") == 1
     assert "seq00: the longest shot for the split train has 5 frames" in capsys.readouterr().out
-    paths.PARAMS.write_text(paths.PARAMS.read_text().replace("  crop: null ", "  crop: [16, 16] ", 1))
+    paths.PARAMS.write_text(paths.PARAMS.read_text().replace("  crop: null\n", "  crop: [16, 16]\n", 1))
     assert check_data.run("mine") == 1
     assert "seq01: clips.crop is 16x16, but the frames are only 8x6" in capsys.readouterr().out
 

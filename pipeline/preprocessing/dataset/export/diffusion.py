@@ -71,7 +71,7 @@ def _write_clip(out: Path, control: str, clip: ExportClip) -> tuple[dict[str, st
 
 
 def _is_frozen(clip: ExportClip) -> bool:
-    if "max_repeated" in stored_settings(arrays.reading(clip.folder / "frames.zip")):  # the stage has looked at it
+    if stored_settings(arrays.reading(clip.folder / "frames.zip")).get("max_repeated"):  # the stage has looked at it
         return False
     repeat_counter = repeats.Repeats()
     for rgb in clip.read("rgb"):

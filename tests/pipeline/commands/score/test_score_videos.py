@@ -27,7 +27,7 @@ MOVING = [np.ascontiguousarray(TEXTURE[:, 2 * t : 2 * t + 80]) for t in range(FR
 @pytest.fixture(autouse=True)
 def videos(project: Path) -> None:
     notice.cache_clear()
-    Path("params.yaml").write_text(PARAMS_TEXT.replace("  pairs: 5 ", "  pairs: 2 "))
+    Path("params.yaml").write_text(PARAMS_TEXT.replace("  pairs: 5\n", "  pairs: 2\n"))
     noise = np.random.default_rng(1)
     kinds = {
         "real": MOVING,
