@@ -33,7 +33,13 @@ RECIPE: dict[str, Any] = {
 }
 """Defaults before 0.18 that an entry may rely on, such as an entry of the paper."""
 BEFORE_0_18: dict[str, Any] = RECIPE | {"clips.max_repeated": None, "train.initial_channels": "by_position"}
-BEFORE_0_19: dict[str, Any] = {}
+BEFORE_0_19: dict[str, Any] = {
+    "segmentation.prefer_given": False,
+    "segmentation.keep_given": False,
+    "segmentation.fill_unlabelled": False,
+    "instances.prefer_given": False,
+    "train.checkpoints.keep": 0,
+}
 """The defaults that these releases have changed, with their old values."""
 FOR_NEW_FOOTAGE = ("cut_bars", "skip_fades")
 """Settings of a source whose new default applies only to footage that has no clips yet."""
@@ -65,9 +71,21 @@ def old_values(sections: dict[str, Any], *, is_before_0_18: bool) -> Iterator[tu
     for name, old in (BEFORE_0_18 | BEFORE_0_19).items():
         if isinstance(get(sections, name.rpartition(".")[0]), dict) and get(sections, name) is ABSENT:
             yield name.split("."), old
-    source = sections.get("source")
-    if not (is_before_0_18 and isinstance(source, dict) and source.get("kind") == "edit"):
+    if get(sections, "source.kind") == "paired" and get(sections, "source.no_instance") is ABSENT:
+        yield ["source", "no_instance"], 255
+    if get(sections, "edges.backend") == "face_sketch" and get(sections, "edges.options.iris_weights") is ABSENT:
+        yield ["edges", "options", "iris_weights"], None
+    if not is_before_0_18:
         return
+    for name, p in (sections.get("extra_maps") or {}).items():
+        option = "smooth" if get(p, "backend") == "transformers" else "direct" * (get(p, "options.smooth") is True)
+        if option and get(p, f"options.{option}") is ABSENT:
+            yield ["extra_maps", name, "options", option], False
+    if get(sections, "source.kind") == "edit":
+        yield from _old_values_of_edit(sections["source"])
+
+
+def _old_values_of_edit(source: dict[str, Any]) -> Iterator[tuple[list[str], Any]]:
     if source.get("keys") and "carry" not in source:
         yield ["source", "carry"], "look"
     for name, written in (source.get("things") or {}).items():
@@ -87,20 +105,3 @@ def in_todays_terms(sections: dict[str, Any], *, is_before_0_18: bool) -> dict[s
             values = values.setdefault(parent, {})
         values[name] = old
     return written
-
-
-def with_smooth_maps(extra_maps: Any) -> Any:
-    """Adds the options by which extra maps are scaled smoothly, and only once.
-
-    The backends keep their defaults, because stored keys and models have only the options that were named.
-    """
-    if not isinstance(extra_maps, dict):
-        return extra_maps
-    completed = dict(extra_maps)
-    for name, p in extra_maps.items():
-        if isinstance(p, dict) and isinstance(options := p.get("options", {}), dict):
-            if p.get("backend") == "transformers":
-                completed[name] = p | {"options": {"smooth": True} | options}
-            elif p.get("backend") == "given" and options.get("smooth"):
-                completed[name] = p | {"options": {"direct": True} | options}
-    return completed

@@ -17,7 +17,7 @@ from pipeline.params.training import Train
 
 
 class Entry(Section):
-    """`datasets.NAME` in params.yaml. Settings that it does not have come from the defaults at the top of the file."""
+    """`datasets.NAME` in params.yaml. What it lacks comes from the top of that file, or else from the classes."""
 
     source: Annotated[Source, Field(discriminator="kind")]
     clips: Clips
@@ -91,6 +91,19 @@ class Entry(Section):
         has_first_frames = results.continues_frames(method) and self.synthesize.first_frame == "image_generator"
         taken = {"train": is_trained, "train_image_generator": has_first_frames}
         return [stage for stage in taken if taken[stage]]
+
+    # An entry names these options, so they are stored with its maps and models. In what is stored, an absent option
+    # has the default of the backend's `build`.
+
+    @field_validator("edges")
+    @classmethod
+    def _sketches_have_irises(cls, p: preprocessing.Edges) -> preprocessing.Edges:
+        return p.with_options(iris_weights=preprocessing.IRIS_WEIGHTS) if p.backend == "face_sketch" else p
+
+    @field_validator("extra_maps")
+    @classmethod
+    def _maps_are_scaled_smoothly(cls, maps: dict[str, ExtraMap]) -> dict[str, ExtraMap]:
+        return {name: p.scaled_smoothly() for name, p in maps.items()}
 
     @field_validator("tables")
     @classmethod

@@ -11,8 +11,7 @@ from pydantic import ValidationError
 
 from pipeline import params, paths
 from pipeline.errors import InputError, did_you_mean, short_repr
-from pipeline.params import earlier, yaml_file
-from pipeline.params.earlier import with_smooth_maps
+from pipeline.params import defaults, earlier, yaml_file
 from pipeline.params.entry_checks import find_problems
 from pipeline.params.entry_defaults import completed
 from pipeline.runtime import machine_variables
@@ -33,7 +32,7 @@ class Params:
             raise InputError(f"{path} must contain sections, found {short_repr(values)}")
         self._values, self._path = values, path
         self._entries: dict[str, params.Entry] = {}
-        known = ["machine", *params.SHARED_SECTIONS, "unchanged", "versions", *GROUPS]  # `unchanged` is a YAML anchor
+        known = [*defaults.TOP_SECTIONS, "unchanged", "versions", *GROUPS]  # `unchanged` is a YAML anchor
         for name in values:
             if name in params.OPTIONAL_SECTIONS:
                 raise InputError(f"{path}: {name} belongs to a dataset: move it to datasets.NAME.{name}")
@@ -42,7 +41,7 @@ class Params:
         for group in GROUPS:
             for name in self._group(group):
                 check_name(name, f"{path}: {group}.{name}")
-        self.machine = _validate(params.Machine, values.get("machine"), f"{path}: machine")
+        self.machine = _validate(params.Machine, self._top("machine"), f"{path}: machine")
 
     @property
     def has_versions(self) -> bool:
@@ -51,6 +50,11 @@ class Params:
     @property
     def names_removed_settings(self) -> bool:
         return any(map(earlier.removed, (self._values, *self._group("datasets").values())))
+
+    @property
+    def has_top_sections(self) -> bool:
+        """Whether the file has all of them, as DVC needs."""
+        return self._values.keys() >= defaults.TOP_SECTIONS.keys()
 
     def version(self, stage: str, installed: int, *, unlisted: int | None = None) -> int:
         """Returns the version of a stage or backend that this project uses.
@@ -120,7 +124,7 @@ class Params:
     def default_section[T: params.Section](self, cls: type[T]) -> T:
         """Returns a section with the default settings at the top of the file."""
         name = params.section_name(cls)
-        return _validate(cls, earlier.without_removed(self._values).get(name), f"{self._path}: {name}")
+        return _validate(cls, self._top(name), f"{self._path}: {name}")
 
     def as_written(self, section: str, dataset: str) -> tuple[Any, Any]:
         """Returns the defaults of a section, and what the entry of a dataset changes."""
@@ -158,6 +162,12 @@ class Params:
         folder = "FOLDER " if params.raw_path(self.entry(name).source) else ""
         return f"vid2vid new {folder}--like {name} --name {name}"
 
+    def _top(self, section: str) -> Any:
+        """Returns a section at the top of the file. What it lacks has the default of its class."""
+        return merge(
+            defaults.values(defaults.TOP_SECTIONS[section]), earlier.without_removed(self._values).get(section, {})
+        )
+
     def _group(self, name: str) -> dict[Any, Any]:
         if name == "catalog" and "catalog" not in self._values:
             # the datasets of the release are further examples
@@ -181,15 +191,14 @@ class Params:
         own, where = self._group(group)[name], f"{self._path}: {group}.{name}"
         if not isinstance(own, dict):
             return None, [f"{where} must contain source and sections, found {short_repr(own)}"]
-        shared = {section: self._values.get(section) for section in params.SHARED_SECTIONS}
         own, errors = completed(name, own, self._values), list[Any]()
         try:
-            entry = params.Entry.model_validate(self._with_changed_defaults(merge(shared, own)))
+            entry = params.Entry.model_validate(self._with_defaults(own))
         except ValidationError as error:
             errors = error.errors()
             try:
                 entry = params.Entry.model_validate(
-                    self._with_changed_defaults(merge(shared, completed(name, _without(own, errors), self._values)))
+                    self._with_defaults(completed(name, _without(own, errors), self._values))
                 )
             except ValidationError:
                 return None, [format_error(where, problem) for problem in errors]
@@ -202,16 +211,16 @@ class Params:
             problems.append(f"{where}.segmentation.weights_from: there is no dataset {owner}")
         return entry, problems
 
-    def _with_changed_defaults(self, values: dict[str, Any]) -> dict[str, Any]:
+    def _with_defaults(self, own: dict[str, Any]) -> dict[str, Any]:
         """Until `vid2vid update`, an entry means what it has meant before."""
         versions = self._values.get("versions")
         if isinstance(versions, dict) and "cache_keys" not in versions:
-            is_before_0_18 = versions.get("clips") == 1 or earlier.get(values, "clips.keep_older") is True
-            return earlier.in_todays_terms(values, is_before_0_18=is_before_0_18)
-        values = earlier.without_removed(values)
-        if "extra_maps" not in values:
-            return values
-        return values | {"extra_maps": with_smooth_maps(values["extra_maps"])}
+            own = merge({section: self._values.get(section, {}) for section in params.SHARED_SECTIONS}, own)
+            is_before_0_18 = versions.get("clips") == 1 or earlier.get(own, "clips.keep_older") is True
+            own = earlier.in_todays_terms(own, is_before_0_18=is_before_0_18)
+        return dict(
+            merge({section: self._top(section) for section in params.SHARED_SECTIONS}, earlier.without_removed(own))
+        )
 
 
 def _without(own: dict[str, Any], errors: list[Any]) -> dict[str, Any]:

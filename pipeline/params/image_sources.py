@@ -87,9 +87,9 @@ class Frames(OwnFiles):
     """Frame rate after `take_every`."""
     scene_threshold: PositiveFloat | None = 3.0
     """Split sequences at cuts. 3 works for most footage; a higher threshold finds fewer cuts. null = no cuts."""
-    cut_bars: bool = False
+    cut_bars: bool = True
     """Cut off black bars that all frames of a sequence have."""
-    skip_fades: bool = False
+    skip_fades: bool = True
     """Leave out empty frames, fades from and to them, and title cards."""
     masks: bool = False
     """Whether `labels` has a black-and-white mask for each class of a frame, in place of one label image."""

@@ -24,6 +24,16 @@ TORCHVISION_MOBILENET = "mobilenet_v2-imagenet"
 """The names of two sets of weights of MobileNetV2 in weights.csv."""
 
 NO_WARPING = {"warping": False, "blend": "foreground_last", "mask": "soft"}
+SINGLE_FRAMES_FIRST: list[Any] = [
+    {
+        "steps": 1000,
+        "learning_rate": 0.002,
+        "window_frames": 1,
+        "sequence_frames": 1,
+        "batch_size": 2,
+        "discriminators": False,
+    }
+]
 
 
 class Augmentation(Section):
@@ -87,8 +97,8 @@ class Checkpoints(Section):
     """Copies of the generator at earlier steps, kept in the result. Each is a model: NAME@STEP."""
 
     every: Count = 1000
-    """Steps between two copies."""
-    keep: CountOrZero = 0
+    """Steps between two copies. `vid2vid new` spreads them over the training."""
+    keep: CountOrZero = 4
     """Number of copies to keep: the last ones."""
 
 
@@ -144,7 +154,7 @@ class Train(PhaseSettings):
     initial_channels: Literal["by_position", "by_name"] = "by_name"
     """How the inputs get their initial weights. `by_name` matches classes and maps, whatever their order, and starts
     new ones at random. `by_position` needs the same number of channels."""
-    earlier_phases: list[Phase]
+    earlier_phases: list[Phase] = SINGLE_FRAMES_FIRST
     """Phases before the last one. Each lists only the settings that differ from the last phase, which is described
     by this section and trains all scales."""
     step_share: Annotated[float, Field(gt=0, le=1000)] = 1.0
@@ -354,9 +364,10 @@ class Train(PhaseSettings):
         """Adds the settings of the last phase that an earlier phase does not list."""
         try:
             last = {name: values[name] for name in PhaseSettings.model_fields if name in values}
-            last |= {"scales": values["generator"]["scales"], "only_finest": False}
-            return {**values, "earlier_phases": [{**last, **phase} for phase in values["earlier_phases"]]}
-        except KeyError, TypeError:
+            last["scales"] = values.get("generator", {}).get("scales", Generator().scales)
+            phases = values.get("earlier_phases", SINGLE_FRAMES_FIRST)
+            return {**values, "earlier_phases": [{**last, **phase} for phase in phases]}
+        except AttributeError, TypeError:
             return values  # invalid: pydantic reports the error when it checks the fields
 
     @model_validator(mode="after")

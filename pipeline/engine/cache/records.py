@@ -73,7 +73,7 @@ class RunRecord:
             if record.keys == in_use and record.versions:
                 return record
             if record.keys == in_use:
-                settings = earlier.in_todays_terms(record.settings, is_before_0_18=False)
+                settings = earlier.in_todays_terms(record.settings, is_before_0_18=True)  # it names all settings
                 return replace(record, settings=settings, versions=locked_versions(locked, stage.name, dataset))
         hashes = _locked_hashes(locked, dataset)
         files = {name: sha256 for name, sha256 in hashes.get(stage.name, {}).items() if not name.startswith("--")}
@@ -83,18 +83,15 @@ class RunRecord:
         return record if in_use or settings else None
 
     def sections(self, entry: params.Entry) -> dict[str, Any]:
-        """Returns the recorded sections, in the types of the entry. It lacks those that do not fit these."""
+        """Returns the recorded sections, in the types of the entry. It lacks a source of another kind."""
         sections: dict[str, Any] = {}
         for name, values in self.settings.items():
-            now = getattr(entry, name)
             if name == "source" and "cache_keys" not in self.versions:
-                unnamed = {*earlier.FOR_NEW_FOOTAGE} - now.model_fields_set
+                unnamed = {*earlier.FOR_NEW_FOOTAGE} - entry.source.model_fields_set
                 values = {setting: value for setting, value in values.items() if setting not in unnamed}
-            with suppress(ValidationError, AttributeError):  # such as a source of another kind
-                if isinstance(now, dict):  # a section for each extra map
-                    sections[name] = {key: params.ExtraMap.model_validate(one) for key, one in values.items()}
-                else:
-                    sections[name] = type(now).model_validate(values)
+            with suppress(ValidationError):
+                section = getattr(params.Entry.model_validate(dict(entry) | {name: values}), name)
+                sections |= {name: section} if type(section) is type(getattr(entry, name)) else {}
         return sections
 
     def has_same_files_and_code(self, plan: StagePlan) -> bool:
