@@ -31,7 +31,7 @@ from pipeline.runtime.hashing import key_of
 def adopt(dataset: str, all_params: Params) -> set[Target]:
     """Adopts what it can. Returns the stages whose outputs are of an earlier release, and were not adopted."""
     store, entry = Store(paths.store()), all_params.entry(dataset)
-    rows, left = list[Adoption](), set[Target]()
+    left = set[Target]()
     for stage in STAGES.values():
         last, locked = RunRecord.last(stage, dataset, store), stage_outputs.lock_entry(stage, dataset)
         versions = locked_versions(locked, stage.name, dataset) if locked or not last else last.versions
@@ -45,11 +45,10 @@ def adopt(dataset: str, all_params: Params) -> set[Target]:
                 found = _of_output(plan(stage, dataset, all_params.with_entry(dataset, entry), store), last)
             else:  # the dataset does not use the stage
                 found = []
-        rows += found or ()
         if found is None:
             left.add(Target(stage.name, dataset))
-    if rows or (left and paths.manifest(paths.stage(dataset, "clips")).is_file()):
-        adopted.add(dataset, rows)
+        if found or paths.manifest(paths.stage(dataset, "clips")).is_file():  # its table lets the dataset run again
+            adopted.add(dataset, found or [])
     return left
 
 

@@ -4,12 +4,12 @@ from pipeline import paths
 from pipeline.engine.cache import adopted, stage_outputs
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.plan import StagePlan
-from pipeline.engine.stages import STAGES
+from pipeline.engine.stages import STAGES, TRAININGS
 from pipeline.errors import InputError
 from pipeline.runtime.graphs import reachable
 from pipeline.runtime.hashing import key_of
 
-LEADING_TO_MODELS = reachable(["train", "train_image_generator"], lambda name: STAGES[name].reads())
+LEADING_TO_MODELS = reachable(TRAININGS, lambda name: STAGES[name].reads())
 
 
 def require_kept(plan: StagePlan, missing: list[str], *, has_new_inputs: bool = False) -> None:
