@@ -34,7 +34,6 @@ clips:
     sharpness: {min: null, max: null}
     brightness: {min: null, max: null}
     upscaling: {min: null, max: null}
-  keep_older: false
 
 segmentation_model:
   architecture: fine_dinov2

@@ -20,7 +20,7 @@ from pipeline.params.metrics import METRICS
 from pipeline.project import create, new_dataset, stage_files
 from pipeline.training.diagnostics import TEST_LOSS
 from tests.conftest import REPOSITORY
-from tests.support.stored_projects import RANKS
+from tests.support.stored_projects import RANKS, VIDEO
 from tests.support.tiny_trainings import Folder
 
 MAIN, TABLES = (
@@ -73,7 +73,7 @@ def test_the_checkout_has_the_inputs_of_a_project_and_watches_code_and_versions(
 
 
 def test_an_older_project_gets_the_stages_and_metrics_of_a_new_one(project):
-    shutil.copy(RANKS.folder / paths.DVC_YAML, project)
+    shutil.copy(VIDEO.folder / paths.DVC_YAML, project)
     stage_files.write()
     assert paths.DVC_YAML.read_text() == stage_files.text(paths.DVC_YAML, in_checkout=False)
 

@@ -176,6 +176,8 @@ class ModelFolder:
             settings["crop"] = self.entry.clips.crop
             settings["footage_size"] = footage_size or _footage_size(self.name, source)
         bars = isinstance(source, params.VideoFiles | params.Frames) and source.cut_bars
+        # The search for bars reads a video twice, so by default only a model of footage with bars makes it.
+        bars = bars and ("cut_bars" in source.model_fields_set or _had_bars(self.name))
         return Preprocessing.model_validate(
             {**settings, "face_crop": crop, "stages": stages, "scene_threshold": threshold, "cut_bars": bars}
         )
@@ -280,6 +282,15 @@ def find_networks(model: str | Path) -> Path:
         folder = paths.here_or_included(model)
     inside = paths.networks(folder)
     return inside if inside.is_dir() else folder
+
+
+def _had_bars(dataset: str) -> bool:
+    clips = paths.stage(dataset, "clips")
+    with suppress(InputError, OSError):
+        of_sequences = {row["sequence"]: row["clip"] for row in manifest.clips(clips, "train")}.values()
+        crops = (arrays.reading(clips / clip / "frames.zip").attributes.get("crop", {}) for clip in of_sequences)
+        return any(any((crop.get("picture") or ())[:2]) for crop in crops)
+    return False
 
 
 def _footage_size(dataset: str, source: params.Source) -> list[int] | None:

@@ -80,8 +80,8 @@ BASE, DRIVE, FILM, LABELLED, PAIRS = map(Stored, ("base", "drive", "film", "labe
 CUSTOM, RANKS, TYPED = (Stored(name, last_stage="synthesize") for name in ("custom", "ranks", "typed"))
 TUNED, BEGUN = Stored("tuned", None, "dataset", project="base"), Stored("begun", None, "dataset", project="typed")
 EDIT, PLACE = Stored("layers", "edit"), Stored("street", "place", "synthesize")
-PORTRAIT, POSES = Stored("portrait", "portrait", "synthesize"), Stored("paired", None, "dataset", project="labelled")
-STORED = [STREETS, VIDEO, FACE, BASE, DRIVE, FILM, LABELLED, PAIRS, CUSTOM, RANKS, TYPED, EDIT, PLACE, PORTRAIT, POSES]
+PORTRAIT, PAIRED = Stored("portrait", "portrait", "synthesize"), Stored("paired", None, "dataset", project="labelled")
+STORED = [STREETS, VIDEO, FACE, BASE, DRIVE, FILM, LABELLED, PAIRS, CUSTOM, RANKS, TYPED, EDIT, PLACE, PORTRAIT, PAIRED]
 
 
 @pytest.fixture(autouse=True)

@@ -22,7 +22,6 @@ CHECKED = {
     "instances_components",
     "instances_given",
     "optical_flow_opencv_dis",
-    "pose_given",
     "segmentation_given",
     "segmentation_trained",
 }

@@ -78,7 +78,8 @@ class GivenMap:
 
     def _crop_of(self, clip: arrays.ArrayFile) -> dict[str, Any]:
         """Returns how the frames were cropped. Clips of release 0.5 and older do not say it."""
-        cuts_bars = self.sequence.parameters.get("cut_bars") and not self.sequence.is_still
+        parameters = clip.attributes.get("inputs", {}).get("parameters", self.sequence.parameters)
+        cuts_bars = parameters.get("cut_bars") and not self.sequence.is_still
         if "crop" not in clip.attributes and (cuts_bars or self.sequence.kind == "faceforensics"):
             raise InputError(
                 f"the clips of {self.sequence.name} are too old to say how {self.name} must be cropped: "

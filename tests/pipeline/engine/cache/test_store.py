@@ -13,7 +13,6 @@ from pipeline.engine.cache import store_admin
 from pipeline.errors import InputError
 from pipeline.io import manifest
 from pipeline.io.store import ALL_RESULTS, SIZES, Store
-from pipeline.params.file import load
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.support.labelled_footage import footage  # noqa: F401
 from tests.support.processes import wait_for
@@ -229,7 +228,7 @@ def test_links_in_an_older_store_become_files(project):
     (cached := project / "cached").write_text("result")
     (entry := Store(paths.store()).path("ab12")).mkdir(parents=True)
     (entry / "x.txt").symlink_to(cached)
-    update.update_files(load(paths.PARAMS))
+    update.migrate()
     cached.unlink()
     assert (entry / "x.txt").read_text() == "result"
 
