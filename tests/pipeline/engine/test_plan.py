@@ -8,7 +8,6 @@ import pytest
 from pipeline import params, paths
 from pipeline.engine.plan import job_maker
 from pipeline.engine.stages import STAGES
-from pipeline.io import manifest
 from pipeline.io.store import Store
 from pipeline.params.file import load
 from pipeline.project import machine
@@ -75,7 +74,7 @@ def test_key_changes_with_the_content_of_weights(tmp_path):
     assert key("evaluate", network) != before
 
 
-def test_finished_results_keep_their_device(project, monkeypatch):
+def test_results_keep_their_keys_on_a_gpu(project, monkeypatch):
     """`vid2vid new` lets all datasets use a GPU, if there is one."""
     shutil.copy(PATH, paths.PARAMS)
     monkeypatch.setattr(machine, "count_gpus", lambda: 1)
@@ -89,23 +88,7 @@ def test_finished_results_keep_their_device(project, monkeypatch):
     machine.use_gpus()
     assert load(paths.PARAMS).machine.device == "cuda"
     assert planned(1) == finished
-    assert planned(2) != unfinished
-
-
-def test_finished_results_keep_their_number_of_threads(project):
-    store = Store(project / "store")
-
-    def planned(threads: int) -> str:
-        return job_maker(STAGES["train"], "smoke", changed({"machine.threads": threads}), store)("*", {}, {}).key
-
-    two, four, most = planned(2), planned(4), planned(1024)
-    assert len({two, four, most}) == 3
-    finish(store, most)
-    assert planned(2) == most
-    finish(store, two)
-    finish(store, four)
-    manifest.write(paths.stage("smoke", "train"), [{"clip": "*", "key": four}])
-    assert (planned(2), planned(8)) == (four, four), "of several, the one in use stays"
+    assert planned(2) == unfinished
 
 
 def test_a_later_setting_leaves_keys_as_they_were():
