@@ -35,11 +35,11 @@ from pipeline.preprocessing.conditions import extra
 from pipeline.runtime import user_code
 from tests.conftest import change_params
 from tests.support.stored_projects import (
+    BASE,
     CUSTOM,
     DRIVE,
     FILM,
     LABELLED,
-    PAIRS,
     PLACE,
     RANKS,
     STORED,
@@ -143,15 +143,15 @@ def assert_shows_test_clips(page: Path, stored: Stored) -> None:
 
 @pytest.mark.slow
 def test_a_run_ends_with_the_main_scores_beside_a_baseline(project, monkeypatch, capsys):
-    open_copy(PAIRS)
+    open_copy(BASE)
     monkeypatch.setattr("flows.run.Scheduler.run", Mock())  # the copy has no DVC repository
-    assert run("pairs", "report") == 0
+    assert run("base", "report") == 0
     table = capsys.readouterr().out.splitlines()
-    scores = json.loads((paths.stage("pairs", "evaluate") / "metrics.json").read_text())
-    assert any(line.split()[:3] == ["vid2vid", "unchanged", "input"] for line in table)
+    scores = json.loads((paths.stage("base", "evaluate") / "metrics.json").read_text())
+    assert any(line.split()[:3] == ["vid2vid", "frozen", "first"] for line in table)
     (psnr,) = (line.replace("*", "").split()[2:4] for line in table if line.startswith("PSNR"))
-    assert psnr == [f"{scores[method]['psnr']:.2f}" for method in ("vid2vid", "unchanged_input")]
-    assert any(line.startswith("On test footage (10 frames), ") for line in table)
+    assert psnr == [f"{scores[method]['psnr']:.2f}" for method in ("vid2vid", "copy_first_frame")]
+    assert any(line.startswith("On test footage (16 frames), ") for line in table)
 
 
 def test_given_depth_keeps_its_range(project):

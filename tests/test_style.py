@@ -2,6 +2,7 @@
 
 import ast
 import re
+import subprocess
 from collections import Counter
 from functools import cache
 
@@ -53,3 +54,8 @@ def test_no_file_imports_from_a_test_module():
         if isinstance(node, ast.Import | ast.ImportFrom) and re.search(r"\btest_", ast.unparse(node))
     ]
     assert imports == []
+
+
+def test_a_checkout_is_small():
+    tracked = subprocess.check_output(["git", "ls-files", "-z"], cwd=REPOSITORY, text=True).split("\0")
+    assert sum(file.stat().st_size for name in tracked if (file := REPOSITORY / name).is_file()) < 45_000_000

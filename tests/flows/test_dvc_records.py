@@ -13,11 +13,11 @@ from flows.dvc_records import LARGE_FILE_BYTES, Recorder
 from flows.stage import _locking_files
 from pipeline.engine.targets import Target
 from tests.flows.tiny_project import DATASET
-from tests.support.stored_projects import PAIRS
+from tests.support.stored_projects import FILM
 
 pytestmark = pytest.mark.slow
 
-STORED = (PAIRS.folder / "dvc.lock").read_text().partition("  optical_flow@")[0]
+STORED = (FILM.folder / "dvc.lock").read_text().partition("  optical_flow@")[0]
 ANCHORS = "  a:\n    cmd: &id001\n    - echo\n  b:\n    cmd: *id001\n"
 
 

@@ -26,7 +26,6 @@ from tests.support.stored_projects import (
     BASE,
     CUSTOM,
     DRIVE,
-    FACE,
     STORED,
     STREETS,
     TYPED,
@@ -221,14 +220,14 @@ def test_a_result_that_is_not_pulled_stops_the_run_until_it_is_back(folder, stag
 
 
 def test_a_corrected_reader_replaces_no_model(monkeypatch):
-    open_copy(FACE, updated=False)
+    open_copy(VIDEO, updated=False)
     monkeypatch.setattr(
         "pipeline.engine.sequence_jobs.find_sequences",
         lambda *given: [replace(one, name="other") for one in find_sequences(*given)],
     )
     update.migrate()
-    with pytest.raises(InputError, match="would cut differently.*vid2vid run face --recompute clips"):
-        run.run("face", stage="train", dry=True)
+    with pytest.raises(InputError, match="would cut differently.*vid2vid run video --recompute clips"):
+        run.run("video", stage="train", dry=True)
 
 
 def test_an_update_without_the_footage_keeps_the_results():

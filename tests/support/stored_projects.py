@@ -75,13 +75,14 @@ def versions_in(project: Path) -> dict[str, int]:
 
 
 STREETS = Stored("small", release="0.1.0", project="")
-VIDEO, FACE = (Stored(name, last_stage="train", release="0.12.0", project="") for name in ("video", "face"))
-BASE, DRIVE, FILM, LABELLED, PAIRS = map(Stored, ("base", "drive", "film", "labelled", "pairs"))
-CUSTOM, RANKS, TYPED = (Stored(name, last_stage="synthesize") for name in ("custom", "ranks", "typed"))
+VIDEO = Stored("video", last_stage="train", release="0.12.0", project="")
+BASE, DRIVE, LABELLED = map(Stored, ("base", "drive", "labelled"))
+FILM, RANKS = Stored("film", last_stage="dataset"), Stored("ranks", last_stage="train")
+CUSTOM, TYPED = (Stored(name, last_stage="synthesize") for name in ("custom", "typed"))
 TUNED, BEGUN = Stored("tuned", None, "dataset", project="base"), Stored("begun", None, "dataset", project="typed")
 EDIT, PLACE = Stored("layers", "edit"), Stored("street", "place", "synthesize")
-PORTRAIT, PAIRED = Stored("portrait", "portrait", "synthesize"), Stored("paired", None, "dataset", project="labelled")
-STORED = [STREETS, VIDEO, FACE, BASE, DRIVE, FILM, LABELLED, PAIRS, CUSTOM, RANKS, TYPED, EDIT, PLACE, PORTRAIT, PAIRED]
+PORTRAIT = Stored("portrait", "portrait", "synthesize")
+STORED = [STREETS, VIDEO, BASE, DRIVE, FILM, LABELLED, CUSTOM, RANKS, TYPED, EDIT, PLACE, PORTRAIT]
 
 
 @pytest.fixture(autouse=True)

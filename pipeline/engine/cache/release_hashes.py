@@ -16,7 +16,6 @@ from pipeline.runtime import fingerprint, source_code
 
 CHECKED = {
     "edges_canny",
-    "edges_face_sketch",
     "edges_face_landmarks",
     "extra_maps_given",
     "instances_components",
