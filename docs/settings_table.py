@@ -28,6 +28,8 @@ datasets:
     source: {kind: videos, path: footage}
     clips: {width: 128, height: 64, frames: 20}
     edges: {backend: canny}
+  labelled:
+    source: {kind: frames, path: streets, frames: images, labels: labels, palette: streets/class_names.txt}
 ```
 
 - An entry gets optical flow, and the maps whose sections it names. If its source has a `palette`,

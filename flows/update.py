@@ -108,12 +108,12 @@ def _warn_of_earlier_results(dataset: str, entry: params.Entry) -> None:
     }
     lines = [".".join(place) for place in migration.old_defaults(edit_params.read()["datasets"][dataset])]
     kept = [f"clips with {format_names(sorted(faults))}"] * bool(faults) + [
-        f"the old {format_names(lines, most=9)}"
+        f"the old defaults of {format_names(lines, most=9)}"
     ] * bool(lines)
     if kept:
         print(
             f"{dataset} keeps {', and '.join(kept)}. "
-            f"To correct that, and retrain: vid2vid run {dataset} --recompute clips"
+            f"To use today's, which retrains its model: vid2vid run {dataset} --recompute clips"
         )
     things = entry.source.things.values() if isinstance(entry.source, params.Edit) else ()
     last = RunRecord.last(STAGES["synthesize"], dataset, Store(paths.store()))

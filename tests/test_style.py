@@ -8,6 +8,7 @@ from functools import cache
 
 from pipeline.runtime import source_code
 from pipeline.runtime.source_code import syntax_tree
+from tests.conftest import REPOSITORY
 
 CHECKED = ast.ClassDef, ast.IfExp
 COPIED_TO_USERS = "pipeline.inference.onnx.run_model"

@@ -83,7 +83,7 @@ def _problems_of_maps(e: Entry) -> Iterator[str]:
         yield "instances.backend needs label maps, but segmentation.backend is null: set instances.backend to null too"
     if e.instances.backend == "given" and not sources.has_objects(e.source):
         yield f"instances.backend is given, but {e.source.kind} does not have the instances of every frame"
-    if not e.has_maps:
+    if not (e.has_maps or (getattr(e.source, "labels", None) and not getattr(e.source, "palette", None))):
         yield (
             "segmentation, pose and edges all have backend null, but the model needs at least one of these maps, "
             "or an input among extra_maps"

@@ -72,7 +72,7 @@ class Frames(OwnFiles):
     """Whether all frames have label images, or only some.
     With `all`, a missing one is an error, but see `use_numbers`."""
     palette: str | None = None
-    """Name of a built-in palette or path of a palette file; required if there are labels."""
+    """A built-in palette, or the path of a list of classes such as class_names.txt; required if there are labels."""
     splits: str | None = None
     """CSV file in `path` with the columns sequence and split (train, test or none).
     It replaces the settings that begin with `test`."""

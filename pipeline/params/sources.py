@@ -43,7 +43,7 @@ class Paired(Section):
     kind: Literal["paired"]
     path: str
     palette: str | None = None
-    """Name of a built-in palette or path of a palette file; required if there are label maps."""
+    """A built-in palette, or the path of a list of classes such as class_names.txt; needed for label maps."""
     test_frames: CountOrZero | Literal["end"] | None = None
     """Number of frames for testing at the end of each sequence in the `train_` folders.
     `end` = a fifth. null = the first run writes 0 if there are `test_` folders, and otherwise `end`."""
@@ -110,7 +110,7 @@ def other_paths(source: Source) -> dict[str, Path]:
 def palette_file(source: Source) -> Path | None:
     """Returns the file of the source's palette, unless that is built in."""
     palette = source.palette if isinstance(source, Frames | Paired) else None
-    return paths.raw(palette) if palette and palette.lower().endswith((".yaml", ".yml")) else None
+    return paths.raw(palette) if palette and Path(palette).suffix else None
 
 
 def is_sampled(source: Source) -> bool:

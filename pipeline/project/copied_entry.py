@@ -7,10 +7,11 @@ import numpy as np
 
 from pipeline import params, paths
 from pipeline.errors import InputError
-from pipeline.io import palettes, patterns
+from pipeline.io import patterns
 from pipeline.io.annotations.instance_files import find_background_id
 from pipeline.io.annotations.street_palettes import better_palette
 from pipeline.io.images.files import group_by_folder
+from pipeline.io.palettes import class_lists
 from pipeline.io.video.files import filter_videos
 from pipeline.params import yaml_file
 from pipeline.params.sources import has_stills
@@ -62,7 +63,7 @@ def label_settings(source: params.Frames | params.Paired, palette: str) -> Chang
     new_settings: Changes = {"source": {}}
     if palette:
         new_settings["source"]["palette"] = palette
-        palettes.load(palette)  # raises InputError if there is none
+        class_lists.load(palette)  # raises InputError if there is none
     elif labels and source.palette and (better := better_palette(labels, source.palette)):
         notice(f"The label images have the ids of {better}, not of {source.palette}, so source.palette is {better}.")
         new_settings["source"]["palette"] = better
@@ -77,7 +78,7 @@ def label_settings(source: params.Frames | params.Paired, palette: str) -> Chang
 def _is_picture(file: Path, palette: str) -> bool:
     """Returns whether an image has more values than there are classes, and no flat areas."""
     values = np.unique(np.atleast_3d(array_files.read(file))[..., 0])
-    return len(values) > palettes.load(palette).num_labels + 1 and not folder_layout.is_flat(file)
+    return len(values) > class_lists.load(palette).num_labels + 1 and not folder_layout.is_flat(file)
 
 
 def cityscapes_settings(name: str, copied: params.Entry, path: Path) -> Changes:

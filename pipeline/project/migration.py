@@ -43,8 +43,9 @@ def migrate(content: CommentedMap, with_results: list[str]) -> None:
             is_before_0_18 = has_results and records.is_before_0_18(dataset)
             for place, old in [*_changed_values(entry, top, content, is_before_0_18=is_before_0_18)]:
                 is_choice = ".".join(place) in RECIPE or place[1] in ("carry", "things")
+                is_fault = not is_choice and place[1] != "checkpoints"
                 if has_results or is_choice:
-                    edit_params.put(content, [group, dataset, *place], old, comment="" if is_choice else COMMENT)
+                    edit_params.put(content, [group, dataset, *place], old, comment=COMMENT * is_fault)
     for entry in (content, *entries.values()):
         for section, name in earlier.removed(entry):
             edit_params.remove(section, name)

@@ -6,7 +6,8 @@ from pathlib import Path
 from pipeline import params, paths
 from pipeline.engine.checks.disk_space import free_bytes
 from pipeline.errors import format_names, with_unit
-from pipeline.io import captions, palettes
+from pipeline.io import captions
+from pipeline.io.palettes import class_lists
 from pipeline.params.clips import MOST_ENLARGED, has_similar_shape
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
@@ -204,7 +205,7 @@ def _caption_lines(entry: params.Entry, missing: int, machine: params.Machine) -
 def _describe_classes(palette: str) -> str:
     if Path(palette).parent != paths.DATA:
         return f"ids of the palette {palette}"
-    names = [class_.name + (" (a thing)" if class_.thing else "") for class_ in palettes.load(palette).classes]
+    names = [class_.name + (" (a thing)" if class_.thing else "") for class_ in class_lists.load(palette).classes]
     return f"{format_names(names, most=8)}; you can change them in {palette}"
 
 

@@ -6,6 +6,7 @@ from pipeline import params
 from pipeline.engine.stages import has_own_model
 from pipeline.errors import InputError
 from pipeline.io import palettes
+from pipeline.io.palettes import class_lists
 from pipeline.params.file import Params
 from pipeline.params.sources import has_stills, is_sampled
 from pipeline.preprocessing.clips.sources import SourceSequence
@@ -113,7 +114,7 @@ def check_labeller(name: str, task: Task, source: params.Videos | params.Frames,
 
 
 def _classes(source: params.Frames) -> tuple[palettes.Class, ...]:
-    return palettes.load(source.palette).classes if source.palette else ()
+    return class_lists.load(source.palette).classes if source.palette else ()
 
 
 def _find_labeller(all_params: Params) -> str | None:

@@ -146,7 +146,7 @@ class PhaseCache:
         begin = self.latest_step()
         later = (state for state in self.states() if state.step > begin)
         lost = [state for state in later if state.same < min(state.step, self._p.last_step)]
-        if not lost:
+        if not lost or begin >= self._p.last_step:
             return ""
         state = max(lost, key=lambda state: (state.same, -len(self._describe_changes(state)), state.step))
         phase = self._first_changed_phase(state)

@@ -13,6 +13,7 @@ import numpy as np
 from pipeline import params, paths
 from pipeline.commands.synthesize import input_maps, other_gpus, resuming, stills, video_folder
 from pipeline.commands.synthesize.request import Request, Result, model_key
+from pipeline.engine import versions
 from pipeline.engine.checkpoints.model_status import why_outdated
 from pipeline.engine.checkpoints.named_models import load
 from pipeline.errors import InputError, is_out_of_memory
@@ -67,6 +68,8 @@ def run(**options: Any) -> None:
 def _notice_if_outdated(folder: ModelFolder) -> None:
     is_stage_output = folder.entry and not folder.step and paths.manifest(paths.stage(folder.name, "train")).is_file()
     with suppress(InputError):  # a project that cannot run may still use its model
+        if is_stage_output:
+            versions.require_updated(load_or_released(), [folder.name])
         if is_stage_output and (causes := why_outdated(folder.name)):
             notice(f"the model {folder.name} is out of date, because {causes}: `vid2vid run {folder.name}` updates it")
 

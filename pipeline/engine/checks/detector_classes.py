@@ -3,8 +3,7 @@
 from contextlib import suppress
 
 from pipeline.errors import InputError
-from pipeline.io import palettes
-from pipeline.io.palettes import Palette
+from pipeline.io.palettes import Palette, class_lists
 from pipeline.io.palettes.class_names import CONFUSED_LABELS, allowed_labels
 from pipeline.params.file import Params
 from pipeline.runtime.progress import notice
@@ -29,5 +28,5 @@ def _palette(dataset: str, all_params: Params) -> Palette | None:
     source = all_params.entry(dataset if p.backend == "given" else p.weights_from).source
     if name := getattr(source, "palette", None):
         with suppress(InputError):  # the stage `clips` reports it
-            return palettes.load(name)
+            return class_lists.load(name)
     return None

@@ -6,6 +6,7 @@ from contextlib import suppress
 from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import manifest, palettes
+from pipeline.io.palettes import class_lists
 from pipeline.params.file import Params
 from pipeline.preprocessing.conditions.condition import Condition
 from pipeline.preprocessing.conditions.edges import EdgeCondition
@@ -56,7 +57,7 @@ def _given_palette(dataset: str, all_params: Params) -> palettes.Palette | None:
     if has_own_classes or not params.has_labels(source) or paths.own_labels(owner).is_dir():
         return None
     with suppress(InputError):  # its file may lie with footage that is absent
-        return palettes.load(getattr(source, "palette", source.kind))
+        return class_lists.load(getattr(source, "palette", source.kind))
     return None
 
 

@@ -9,13 +9,11 @@ from pipeline.errors import InputError
 from pipeline.runtime.graphs import reachable
 from pipeline.runtime.hashing import key_of
 
-LEADING_TO_MODELS = reachable(TRAININGS, lambda name: STAGES[name].reads())
-
 
 def require_kept(plan: StagePlan, missing: list[str], *, has_new_inputs: bool = False) -> None:
     """Raises InputError with the command that replaces the model. `missing`: the jobs without a result."""
     stage, dataset = plan.keys.stage, plan.keys.dataset
-    if stage.name not in LEADING_TO_MODELS:
+    if stage.name not in reachable(TRAININGS & STAGES.keys(), lambda name: STAGES[name].reads()):
         return
     if problem := _lost(plan, missing) or (not has_new_inputs and _outdated_by_release(plan)):
         raise InputError(

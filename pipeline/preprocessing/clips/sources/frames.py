@@ -15,6 +15,7 @@ from pipeline.io.annotations.label_files import LabelImages
 from pipeline.io.annotations.packed_labels import PackedLabels
 from pipeline.io.file_order import find_interleaved_pair, frames_after_gaps, sort_by_number
 from pipeline.io.images.files import GIF, IMAGES, group_by_folder, subfolder
+from pipeline.io.palettes import class_lists
 from pipeline.preprocessing.clips import published_splits, shots, splits, trimming
 from pipeline.preprocessing.clips.given_maps import finding
 from pipeline.preprocessing.clips.sources import (
@@ -73,7 +74,7 @@ def find_sequences(source: params.Frames, files: list[str]) -> list[SourceSequen
 
 
 def _common_parameters(source: params.Frames) -> SequenceParameters:
-    palette = palettes.load(source.palette).as_attributes() if source.palette else None
+    palette = class_lists.load(source.palette).as_attributes() if source.palette else None
     shared: SequenceParameters = {
         "frames_per_second": format_rate(source.frames_per_second),
         "scene_threshold": source.scene_threshold,

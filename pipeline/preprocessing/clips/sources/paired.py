@@ -17,10 +17,11 @@ from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
 from pipeline.errors import InputError
-from pipeline.io import palettes, tables
+from pipeline.io import tables
 from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, find_background_id
 from pipeline.io.file_order import frames_after_gaps, sort_by_number
 from pipeline.io.images.files import IMAGES, group_by_folder
+from pipeline.io.palettes import class_lists
 from pipeline.preprocessing.clips import splits
 from pipeline.preprocessing.clips.sources import (
     Footage,
@@ -89,7 +90,7 @@ def open_sequence(sequence: SourceSequence, root: Path) -> Footage:
 def _find_in_folder(source: params.Paired, files: list[str], split: str, frames_folder: str) -> list[SourceSequence]:
     """Finds the sequences in one folder of frames. `frames_folder` is its name without the split: a key of FRAMES."""
     frames = group_by_folder(files, f"{split}_{frames_folder}")
-    palette = palettes.load(source.palette).as_attributes() if frames_folder == "B" and source.palette else None
+    palette = class_lists.load(source.palette).as_attributes() if frames_folder == "B" and source.palette else None
     folders = FRAMES[frames_folder] if frames_folder == "img" or palette else ()
     # folder of ground truth -> sequence -> its files
     truth = {folder: group_by_folder(files, f"{split}_{folder}", ENDINGS.get(folder, IMAGES)) for folder in folders}
