@@ -23,7 +23,6 @@ Trainings run their whole loop, as the first of 8 processes: see gpu_training.py
 
 import json
 import os
-import shutil
 import sys
 import time
 from collections.abc import Callable, Iterator, Sequence
@@ -71,6 +70,7 @@ from pipeline.training.windows import Window, Windows
 from tests import gpu_cases, gpu_frames, gpu_networks, gpu_replay, gpu_training
 from tests.support import tiny_trainings
 from tests.support.custom_generators import RANDOM, SCHEDULED
+from tests.support.stored_projects import TUNED, open_unfinished
 
 SMALL = {"width": 64, "height": 64}
 AS_OLDEST_TORCH = mock.patch.object(torch, "__version__", TorchVersion("2.12.0"))
@@ -101,23 +101,21 @@ def command(*arguments: str) -> Iterator[dict[str, Any]]:
 
 
 def resumed() -> Iterator[dict[str, Any]]:
-    """Release 0.5.0 has trained three of five steps on a CPU. Another training then ends at a checkpoint."""
-    os.environ["V2V_STORE"] = "unfinished"
+    """Release 0.18.0 has trained 8 of 22 steps on a CPU. Another training then ends at a checkpoint."""
     with TemporaryDirectory() as project, chdir(project), CpuAsGpu().installed() as gpu:
-        shutil.copytree(Path(__file__).parent / "releases/0.5.0", project, dirs_exist_ok=True)
+        open_unfinished(TUNED)
         settings = yaml_file.read(paths.PARAMS)
         settings["machine"]["device"] = "cuda"
-        settings["datasets"]["drive"]["train"]["seed"] = 1
         paths.PARAMS.write_text(json.dumps(settings))
-        output = paths.stage("drive", "train")
+        output = paths.stage("tuned", "train")
         steps, weights = [], []
         with redirect_stdout(sys.stderr), redirect_stderr(StringIO()) as printed:
-            gpu_cases.run("drive", "train")
-            for changes in ({"checkpoints": {"every": 1, "keep": 5}, "seed": 2}, {"stop_at": 4}):
-                settings["datasets"]["drive"]["train"] |= changes
+            gpu_cases.run("tuned", "train")
+            for changes in ({"checkpoints": {"every": 1, "keep": 5}, "seed": 2, "steps": 3}, {"stop_at": 4}):
+                settings["datasets"]["tuned"]["train"] |= changes
                 paths.PARAMS.write_text(json.dumps(settings))
                 with mock.patch.object(TrainingState, "log", autospec=True, side_effect=TrainingState.log) as logged:
-                    gpu_cases.run("drive", "train")
+                    gpu_cases.run("tuned", "train")
                 steps.append(logged.call_count)
                 folder = paths.networks(output) if "stop_at" in changes else paths.checkpoint(output, 4)
                 weights.append(file_sha256(folder / "generator.safetensors"))

@@ -112,7 +112,7 @@ def test_stages_and_commands_compute_on_the_gpu():
 @pytest.mark.slow
 def test_a_training_that_has_begun_on_a_cpu_goes_on():
     (found,) = results("resumed")
-    assert found["operations"] and "continues after step 3 of 5" in found["printed"]
+    assert found["operations"] and "continues after step 8 of 22" in found["printed"]
     assert "not equal, bit for bit" in found["printed"]
 
 

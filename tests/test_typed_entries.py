@@ -114,6 +114,21 @@ def test_a_typed_file_becomes_a_project_that_keeps_the_labels(tmp_path_factory, 
         assert all(np.array_equal(arrays.reading(file)["label"][t], label) for t in frames)
 
 
+def test_the_palette_of_a_typed_entry_may_be_a_list_of_names(tmp_path_factory, monkeypatch):
+    monkeypatch.chdir(tmp_path_factory.mktemp("empty"))
+    image, label = np.random.default_rng(0).integers(0, 256, (32, 32, 3), np.uint8), np.eye(32, dtype=np.uint8)
+    for t in range(30):
+        save(Path(f"raw/images/{t}.png"), np.roll(image, t, axis=1))
+        save(Path(f"raw/labels/{t}.png"), label)
+    Path("class_names.txt").write_text("lawn\npath\n")
+    paths.PARAMS.write_text(LABELLED.replace("camvid", "class_names.txt"))
+    main(["run", "x", "--stage", "clips"])
+    stored = arrays.reading(next(paths.stage("x", "clips").glob("*/segmentation.zip")))
+    assert np.array_equal(stored["label"][0], label)
+    assert [one["name"] for one in stored.attributes["palette"]["classes"]] == ["lawn", "path"]
+    assert "palette" in yaml_file.read(paths.file_hashes("x"))["clips"]
+
+
 def test_a_missing_top_section_is_added_for_dvc():
     before = yaml_file.read(paths.PARAMS)
     with edit_params.editing() as content:

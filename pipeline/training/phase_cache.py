@@ -24,7 +24,7 @@ from pydantic import ValidationError
 from pipeline import params, paths
 from pipeline.errors import with_unit
 from pipeline.io import outputs
-from pipeline.params import yaml_file
+from pipeline.params import defaults, yaml_file
 from pipeline.params.phases import PhaseSettings, RefinerPhase
 from pipeline.runtime.hashing import key_of
 from pipeline.runtime.progress import notice
@@ -114,8 +114,8 @@ class PhaseCache:
             where = "after" if state.step in self._ends else "in"
             phase = bisect_left(self._ends, state.step) + 1
             notice(f"{stage}: resumes from an earlier training run, {where} phase {phase} of {len(self._ends)}")
-            if state.machine != self._machine:
-                notice(f"{stage}: {OTHER_MACHINE}")
+        if state and state.step >= own_step and state.machine != self._machine:
+            notice(f"{stage}: {OTHER_MACHINE}")
         if not own_step and (reason := self.explain_lost_steps(stage)):
             notice(f"{stage}: {reason}")
 
@@ -168,9 +168,9 @@ class PhaseCache:
         old = state.shared if is_shared else state.phases[phase].model_dump()
         last = len(self._p.earlier_phases) if self._p.generator_steps else 0
         inherited = {} if is_shared or phase >= last else self._phases[last].model_dump()
-        changes = []
+        changes, default = [], _flatten({"train": defaults.values(params.Train)})
         for name in sorted(name for name in new | old if new.get(name) != old.get(name)):
-            now, before = (json.dumps(settings[name]) if name in settings else "the default" for settings in (new, old))
+            now, before = (json.dumps(settings.get(name, default.get(name))) for settings in (new, old))
             may_be_inherited = inherited and new.get(name) == inherited.get(name)
             hint = " (a phase that does not list it has the value of the last phase)" if may_be_inherited else ""
             changes.append(f"{name if is_shared else f'its {name}'} is {now}, and was {before}{hint}")

@@ -12,7 +12,7 @@ from pipeline import paths
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError
 from pipeline.params.file import load
-from tests.support.stored_projects import BASE, as_released, open_copy  # noqa: F401
+from tests.support.stored_projects import BASE, TUNED, as_released, open_copy, open_unfinished  # noqa: F401
 
 pytestmark = pytest.mark.slow
 
@@ -36,8 +36,8 @@ def test_a_dry_run_names_the_stage_and_the_later_ones(capsys):
     assert {"edges", "dataset", "train"}.isdisjoint(outdated(capsys, "base"))
 
 
-def test_a_training_takes_no_saved_state(capsys, monkeypatch):
-    monkeypatch.setenv("V2V_STORE", "unfinished")
+def test_a_training_takes_no_saved_state(capsys):
+    open_unfinished(TUNED)
     assert outdated(capsys, "tuned", stage="train")["train"][0] == "resumes after step 8 of 22"
     assert outdated(capsys, "tuned", stage="train", recompute="train")["train"][0] == "trained from step 1 of 22"
 
