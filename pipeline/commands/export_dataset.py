@@ -48,8 +48,6 @@ def run(
             lines = diffusion.write(export, control)
         else:
             lines = exact.write(export, all_params.entry(dataset), videos=videos)
-        if trainer == "diffusion" or videos:
-            lines += export.colour_warnings()
         if trainer or videos:
             lines += flat_controls.warnings(clips)
         version.require_same(finished.maps)

@@ -99,7 +99,7 @@ def test_the_printed_command_makes_a_data_set_of_the_other_videos(capsys):
 
 
 @pytest.mark.parametrize("is_old", [False, True])
-def test_the_export_has_the_stored_file_and_warns_of_older_colours(capsys, monkeypatch, is_old):
+def test_the_export_has_the_stored_file_unless_older_readers_get_its_colours_wrong(monkeypatch, is_old):
     write("a", pan(9))
     new(SMALL)
     if is_old:  # format 1, in the footage's BT.709
@@ -109,8 +109,10 @@ def test_the_export_has_the_stored_file_and_warns_of_older_colours(capsys, monke
         monkeypatch.setattr("pipeline.preprocessing.clips.clips._count_leading_yuv_frames", lambda *_: 0)
     build("x", {})
     main(["export-dataset", "x", "out", "--for", "diffusion"])
-    assert Path("out/train/video/a_000000.mp4").read_bytes() == (CLIPS / "a_000000/frames.mp4").read_bytes()
-    assert ("`vid2vid run x --recompute clips`" in capsys.readouterr().out) == is_old
+    exported = Path("out/train/video/a_000000.mp4")
+    assert (exported.read_bytes() == (CLIPS / "a_000000/frames.mp4").read_bytes()) != is_old
+    frames = arrays.reading(CLIPS / "a_000000/frames.zip")["rgb"][:]
+    np.testing.assert_allclose(as_older_readers(str(exported)).mean((0, 1, 2)), frames.mean((0, 1, 2)), atol=4)
 
 
 @pytest.mark.parametrize("storage", ["video", "lossless"])

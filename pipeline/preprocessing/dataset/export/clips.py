@@ -16,7 +16,7 @@ from pipeline import applications, params, paths
 from pipeline.errors import InputError, format_names
 from pipeline.io import arrays, captions
 from pipeline.io.video import lossless
-from pipeline.io.video.stored import StoredVideo, encoding_frames
+from pipeline.io.video.stored import encoding_frames
 from pipeline.io.video.writing import notice_odd_size
 from pipeline.preprocessing.conditions.condition import FileFormat
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
@@ -110,16 +110,11 @@ class ExportClip:
             lossless.write(out / files[stage], self.pictures(stage), self.rate)
         return files
 
-    def video_to_copy(self) -> StoredVideo | None:
-        """Returns the stored video, if all of its frames are exported. Format 2 must also suit any reader."""
-        stored = arrays.reading(self.folder / "frames.zip").video
-        if not stored or len(self.times) != stored.shape[0]:
-            return None
-        is_padded = stored.shape[1] % 2 or stored.shape[2] % 2
-        return stored if stored.format == 1 or (stored.is_portable() and not is_padded) else None
-
     def _write_frames(self, path: Path, frames: Iterable[np.ndarray]) -> None:
-        if stored := self.video_to_copy():
+        """Copies the stored video, if all of its frames are exported and it suits any reader."""
+        stored = arrays.reading(self.folder / "frames.zip").video
+        is_padded = self.row["height"] % 2 or self.row["width"] % 2
+        if stored and len(self.times) == stored.shape[0] and stored.is_portable() and not is_padded:
             stored.require_whole()
             shutil.copyfile(stored.path, path)
             return
@@ -196,15 +191,6 @@ class Export:
             setting = f"{chosen}.backend" if chosen in params.MAPS else f"extra_maps.{chosen}"
             raise InputError(f"{self.dataset} has no {chosen}: set {setting}, or choose {' or '.join(there)}")
         return chosen or there[0]
-
-    def colour_warnings(self) -> Iterator[str]:
-        """Yields a line if stored videos are copied whose colours older readers get wrong."""
-        if all(stored.is_portable() for stored in filter(None, map(ExportClip.video_to_copy, self.clips))):
-            return
-        yield (
-            "warning: the videos keep their stored frames, whose colours musubi-tuner and other older readers "
-            f"get wrong: `vid2vid run {self.dataset} --recompute clips` repeats its clips, maps and training runs."
-        )
 
     def caption_notes(self) -> Iterator[str]:
         """Yields a line each on the captions that a model has written, and on those that are missing."""
