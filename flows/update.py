@@ -1,6 +1,5 @@
 """`vid2vid update`: brings a project to the installed release. Runs no stage, and says which would run again."""
 
-import uuid
 from contextlib import suppress
 from itertools import product
 
@@ -14,8 +13,7 @@ from pipeline.engine.stages import SCAN, STAGES
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.engine.unused_stages import skip_if_unused
 from pipeline.errors import InputError, format_names
-from pipeline.io import outputs
-from pipeline.io.store import SIZES, Store, walk_files
+from pipeline.io.store import Store
 from pipeline.params.file import Params, load
 from pipeline.preprocessing.backends import raised_versions
 from pipeline.preprocessing.clips import raw_files
@@ -76,7 +74,6 @@ def migrate() -> set[Target]:
     is_project = paths.PARAMS.resolve().parent != paths.CHECKOUT  # in a clone, `git pull` brings versions and defaults
     for name in (name for name in versions.raised(all_params) if name in raised_versions()):
         print(f"the backend {name} has version {versions.installed()[name]} now, which gives other results")
-    _replace_links(Store(paths.store()))
     with edit_params.editing() as content:
         migration.migrate(content, with_results)
         for name, version in versions.installed().items() if is_project else ():
@@ -91,14 +88,6 @@ def migrate() -> set[Target]:
             if paths.adopted_keys(dataset).is_file():
                 adoption.adopt_unfinished(dataset, all_params)
     return left
-
-
-def _replace_links(store: Store) -> None:
-    """Replaces the links into DVC's cache that releases before 0.4 have stored. `dvc gc` would break them."""
-    older = (store.path(key) for key in store.keys() if not (store.path(key) / SIZES).exists())
-    for link in (file for entry in older for file in walk_files(entry) if file.is_symlink()):
-        outputs.link_or_copy(link, real := store.temporary / uuid.uuid4().hex)
-        outputs.move_finished(real, link)
 
 
 def _warn_of_earlier_results(dataset: str, entry: params.Entry) -> None:

@@ -64,7 +64,7 @@ class Job:
     """Of the stage `train`. It is written beside the weights."""
 
     def is_stored(self) -> bool:
-        return self.store.has(self.key, self.stage.files)
+        return self.store.has(self.key)
 
     @property
     def uses_gpu(self) -> bool:

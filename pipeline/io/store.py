@@ -82,18 +82,12 @@ class Store:
     def record(self, stage: str, dataset: str) -> Path:
         return self.root / "records" / f"{stage}@{dataset}.json"
 
-    def has(self, key: str, needed: Sequence[str] = ()) -> bool:
-        """Returns whether the result is there with all of its files.
-
-        Results of releases before 0.4 have no list of their files.
-        They must have the `needed` ones, and no broken link.
-        """
+    def has(self, key: str) -> bool:
+        """Returns whether the result is there with all of its files."""
         entry = self.path(key)
         try:
             sizes = json.loads((entry / SIZES).read_bytes())
-        except FileNotFoundError:
-            return is_complete(entry, needed)
-        except ValueError:
+        except FileNotFoundError, ValueError:
             return False
         return all(file_size(f"{entry}/{name}") == size for name, size in sizes.items())
 
@@ -132,10 +126,10 @@ class Store:
         return self.work_path(key)
 
     @contextmanager
-    def writing(self, key: str, needed: Sequence[str] = ()) -> Iterator[Path]:
+    def writing(self, key: str) -> Iterator[Path]:
         """Yields an empty folder and stores its content at the end of the block. After an exception nothing is stored.
 
-        It replaces an incomplete result. `needed`: as for `has`.
+        It replaces an incomplete result.
         """
         unfinished = self.temporary / uuid.uuid4().hex
         unfinished.mkdir(parents=True)
@@ -149,7 +143,7 @@ class Store:
                 if file.stat().st_mode & 0o222:
                     file.chmod(0o444)
             entry = self.path(key)
-            if entry.is_dir() and not self.has(key, needed):
+            if entry.is_dir() and not self.has(key):
                 with suppress(FileNotFoundError):  # another process has removed it
                     self.remove(key)
             entry.parent.mkdir(parents=True, exist_ok=True)

@@ -101,7 +101,7 @@ class StageKeys:
         key = key_of(self.key_fields(inputs))
         if not (earlier := self._adopted.get(key)):
             return key
-        is_there = self.stage.is_index or earlier in self.in_use or self.store.has(earlier, self.stage.files)
+        is_there = self.stage.is_index or earlier in self.in_use or self.store.has(earlier)
         return earlier if is_there else key
 
     def is_current(self, inputs: Inputs) -> bool:

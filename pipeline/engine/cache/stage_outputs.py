@@ -113,9 +113,7 @@ def pulled_results(stage: Stage, dataset: str, store: Store) -> dict[str, list[R
     if stage.per == "split":  # their files are in one folder, and cannot be told apart
         return {}
     unusable = unusable_sequences(folder)
-    new = {
-        key: rows for key, rows in rows_by_key(folder).items() if not (key in unusable or store.has(key, stage.files))
-    }
+    new = {key: rows for key, rows in rows_by_key(folder).items() if not (key in unusable or store.has(key))}
     if not new or not _has_locked_sizes(stage, dataset):
         return {}
     if stage.per == "dataset" and all(file == paths.manifest(folder) for file in walk_files(folder)):
@@ -133,7 +131,7 @@ def adopt_outputs(dataset: str) -> None:
             left_out = manifest.read_left_out(folder) if new else []
             title = f"storing {stage.name}@{dataset}" if len(new) > 1 else ""
             for key, rows in track(new.items(), title, len(new)):
-                with store.writing(key, stage.files) as entry:
+                with store.writing(key) as entry:
                     _link_back(stage, folder, rows, entry)
                     if stage.per == "sequence":
                         _write_tables(entry, rows, [row for row in left_out if row["item_key"] == key])

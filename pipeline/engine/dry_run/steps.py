@@ -3,7 +3,6 @@
 The key of a result follows from the keys of its inputs. So all stages can be planned before the first one runs.
 """
 
-from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
@@ -67,9 +66,9 @@ class _StoreAfterScan(Store):
 
     known: dict[str, bool] = field(default_factory=dict)
 
-    def has(self, key: str, needed: Sequence[str] = ()) -> bool:
+    def has(self, key: str) -> bool:
         if key not in self.known:
-            self.known[key] = super().has(key, needed)
+            self.known[key] = super().has(key)
         return self.known[key]
 
 
@@ -191,7 +190,7 @@ class DryRun:
             return StageForecast(target, rows, keys=plan.keys, record=now)
 
         unusable = stage_outputs.unusable_sequences(target.folder)
-        not_stored = (name for name, key in plan.chosen.items() if not self._store.has(key, stage.files))
+        not_stored = (name for name, key in plan.chosen.items() if not self._store.has(key))
         missing = {name: plan.inputs[name] for name in not_stored if plan.chosen[name] not in unusable}
         has_new_inputs = any(earlier.changes for earlier in self._upstream_forecasts(target).values())
         kept_models.require_kept(plan, [*missing], has_new_inputs=has_new_inputs)

@@ -59,7 +59,7 @@ def compute(job: Job) -> Outcome:
         with job.store.locked(job.key) if job.stage.has_checkpoints else nullcontext():
             if job.is_stored():
                 return Outcome(job.name, "reused")
-            with job.store.writing(job.key, job.stage.files) as out:
+            with job.store.writing(job.key) as out:
                 call(job, out)
     except SubjobsMissing as missing:
         return Outcome(job.name, "waits", subjobs=missing.with_traceback(None))

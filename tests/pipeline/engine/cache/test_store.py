@@ -6,7 +6,6 @@ import sys
 
 import pytest
 
-from flows import update
 from pipeline import paths
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.cache import store_admin
@@ -226,9 +225,11 @@ def test_only_whole_downloads_are_stored_and_as_real_files(project, recorded, is
 def test_links_in_an_older_store_become_files(project):
     paths.PARAMS.write_text(PARAMS_TEXT)
     (cached := project / "cached").write_text("result")
-    (entry := Store(paths.store()).path("ab12")).mkdir(parents=True)
-    (entry / "x.txt").symlink_to(cached)
-    update.migrate()
+    for folder in (entry := Store(paths.store()).path("se01"), output := paths.stage("smoke", "segmentation") / "a"):
+        folder.mkdir(parents=True)
+        (folder / "x.txt").symlink_to(cached)
+    manifest.write(output.parent, [{"clip": "a", "key": "se01"}])
+    raw_scan.scan("smoke")
     cached.unlink()
     assert (entry / "x.txt").read_text() == "result"
 

@@ -114,8 +114,8 @@ def test_a_result_is_found_although_its_absence_is_remembered(address, monkeypat
     """A stand-in for NFS: a missing result stays missing until its parent folder is opened."""
     missing, has, scandir = set(), Store.has, os.scandir
 
-    def remembering(store, key, needed=()):
-        if not has(store, key, needed):
+    def remembering(store, key):
+        if not has(store, key):
             missing.add(store.path(key).parent)
         return store.path(key).parent not in missing
 
