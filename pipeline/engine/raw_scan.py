@@ -34,9 +34,7 @@ def scan(dataset: str, *, hashes_later: bool = False) -> list[Row]:
     return list_raw_files(dataset, hashes_later=hashes_later)
 
 
-def list_raw_files(
-    dataset: str, *, dry: bool = False, hashes_later: bool = False, with_unused: bool = False
-) -> list[Row]:
+def list_raw_files(dataset: str, *, dry: bool = False, hashes_later: bool = False) -> list[Row]:
     """Writes data/NAME.files.csv, unless `dry`, and returns its rows. Without the footage, the table stays as it is."""
     all_params = load(paths.PARAMS)
     all_params.require(dataset)
@@ -58,7 +56,7 @@ def list_raw_files(
     if isinstance(entry.source, params.VideoFiles) and path and path.is_file() and (caption := paths.caption(path)):
         others["caption"] = caption
     not_to_hash = set if hashes_later else partial(_unused_media, entry)
-    rows = raw_files.run(dataset, path, others, None if with_unused else not_to_hash, dry=dry)
+    rows = raw_files.run(dataset, path, others, not_to_hash, dry=dry)
     if path:
         _warn_if_dvc_lacks_files(path, [row["bytes"] for row in rows if raw_files.is_in_source(row["path"])])
     return rows

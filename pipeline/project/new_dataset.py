@@ -247,11 +247,9 @@ def add_from_model(name: str, path: Path | None, model: Path) -> None:
 
 def _warn_of_differences(name: str, path: Path | None, model: Path, record: dict[str, Any]) -> None:
     """Warns of footage, custom files and machine settings that differ from those in the model's record."""
-    # Older records include the unused files. These are read only if the first hash differs.
-    scans = (raw_scan.list_raw_files(name, dry=True, with_unused=with_unused) for with_unused in (False, True))
     if path and "footage" not in record:
         notice(f"{model} has no hash of its footage, so {path} cannot be compared with it")
-    elif path and record["footage"] not in map(footage_hash, scans):
+    elif path and record["footage"] != footage_hash(raw_scan.list_raw_files(name, dry=True)):
         notice(f"warning: {path} differs from the footage of {model}, in the names or contents of its files")
     for file, sha256 in record["own_files"].items():
         if file_sha256(Path(file)) != sha256:
