@@ -20,7 +20,7 @@ from dvc.repo import Repo
 from flows.sync.unattended import without_credentials
 from pipeline import paths
 from pipeline.errors import InputError, is_machine_fault, one_line
-from pipeline.io import captions, dvc_lock, manifest, outputs
+from pipeline.io import dvc_lock, manifest, outputs
 from pipeline.io.split_table import read_index
 from pipeline.io.store import walk_files
 from pipeline.params.file import check_name
@@ -119,18 +119,11 @@ def _remote_arguments(remote: str | None) -> dict[str, Any]:
 
 
 def _fetched_files(out: Path) -> list[str] | None:
-    """Returns the files of the version in `out`, or None if it was not fetched."""
+    """Returns the files of the version in `out`, or None if it was not fetched, or does not list them."""
     if not outputs.read_marker(out / ORIGIN, ["repository", "dataset", "commit"]):
         return None
-    if listed := outputs.read_marker(out / FILE_LIST, ["files"]):
-        return [*listed["files"], FILE_LIST]
-    files = []  # releases before 0.10 wrote no list
-    for folder in (out / stage for stage in STAGES if paths.manifest(out / stage).is_file()):
-        files += [*folder.glob("*.parquet"), paths.all_clips(folder)]
-        files += [paths.manifest(folder), paths.left_out(folder), folder / captions.FILE, folder / paths.EXTRA_MAPS]
-        for clip in (folder / row["clip"] for row in manifest.read(folder)):
-            files += [*clip.glob("*.zip"), clip / "frames.mp4", clip / "caption.txt", clip.parent / "map.json"]
-    return [ORIGIN, ".gitignore", *(str(file.relative_to(out)) for file in files)]
+    listed = outputs.read_marker(out / FILE_LIST, ["files"])
+    return [*listed["files"], FILE_LIST] if listed else None
 
 
 def _download(project: Any, dataset: str, out: Path) -> None:

@@ -128,14 +128,12 @@ def test_an_export_of_an_earlier_release_is_replaced(in_project, earlier):
 
 
 @pytest.mark.slow
-def test_a_fetched_dataset_of_an_earlier_release_loses_only_its_old_clips(in_project):
+def test_a_fetched_dataset_without_a_list_of_its_files_is_not_replaced(in_project):
     main(["get-dataset", ".", "base", "--out", "got"])
-    expected = put(Path("got"), ["clips/gone/notes.txt"])
-    shutil.rmtree("got/clips")
-    put(Path("got"), ["clips/gone/frames.zip", "clips/gone/notes.txt"])
     Path("got/.fetched.json").unlink()
-    Path("got/clips/manifest.csv").write_text("clip,key\ngone,0\n")
-    main(["get-dataset", ".", "base", "--out", "got"])
+    expected = put(Path("got"), ["clips/gone/notes.txt"])
+    with pytest.raises(SystemExit, match="would be lost: move it away"):
+        main(["get-dataset", ".", "base", "--out", "got"])
     assert contents(Path("got")) == expected
 
 
