@@ -60,16 +60,11 @@ def frames(
 
 
 def frames_at(
-    path: Path,
-    frames_per_second: float | None,
-    numbers: Sequence[int],
-    *,
-    accurate: bool = True,
-    size: tuple[int, int] | None = None,
+    path: Path, frames_per_second: float | None, numbers: Sequence[int]
 ) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Yields those of `frames` that have these ascending numbers. Jumps over long gaps."""
     for frame, display in decoded_at(path, frames_per_second, numbers, jumps=True):
-        yield display.rgb(frame, accurate=accurate, size=size)
+        yield display.rgb(frame)
 
 
 def decoded_at(

@@ -113,12 +113,12 @@ class VideoReader:
 
     path: Path
     frames_per_second: float | None
-    accurate: bool
     jumps: bool
     """Whether it jumps to the frames. Otherwise, it decodes the video from its start."""
 
     def pictures(self, numbers: Sequence[int]) -> Iterator[Picture]:
-        return (display.rgb(frame, accurate=self.accurate) for frame, display in self._decode(numbers))
+        """Yields the frames for the search for shots, with the faster conversion of colours."""
+        return (display.rgb(frame, accurate=False) for frame, display in self._decode(numbers))
 
     def frames(
         self, box: Box, may_shrink: bool, numbers: Sequence[int], least: tuple[int, int] | None, num_unconverted: int
@@ -136,9 +136,9 @@ class VideoReader:
             if is_ready and (planes := Yuv420.as_shown(frame, display, size)):
                 yield SourceFrame(np.zeros((0, 0, 3), np.uint8), planes=planes)
             elif shrinks:
-                yield SourceFrame(display.rgb(frame, accurate=self.accurate, size=size))
+                yield SourceFrame(display.rgb(frame, size=size))
             else:
-                yield fit(SourceFrame(display.rgb(frame, accurate=self.accurate)), box, *size)
+                yield fit(SourceFrame(display.rgb(frame)), box, *size)
 
     def _decode(self, numbers: Sequence[int]) -> Iterator[tuple[Any, DisplayProperties]]:
         return trimming_heap(video.decoded_at(self.path, self.frames_per_second, numbers, jumps=self.jumps))
@@ -160,8 +160,8 @@ def _open_with_transitions(
     jumps = (is_long or uses_little) and video.Video(path).allows_exact_jumps()
     if jumps:
         next(whole.pictures())  # prints the notices about the frame rate
-    reader = VideoReader(path, values["frames_per_second"], accurate=True, jumps=jumps)
-    search = shots.ShotSearch.of(sequence, replace(reader, accurate=False).pictures, whole.num_frames)
+    reader = VideoReader(path, values["frames_per_second"], jumps)
+    search = shots.ShotSearch.of(sequence, reader.pictures, whole.num_frames)
     search = replace(search, clip_size=_shrunk_size(sequence, properties, p))
     keep_usable = partial(_keep_usable_frames, whole, sequence, properties)
     footage = None
