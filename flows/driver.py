@@ -15,7 +15,7 @@ from flows.last_run import LastRun
 from pipeline import paths
 from pipeline.engine import main_scores, raw_scan, run_log, runner, versions
 from pipeline.engine.cache import file_hashes, foreign_files, stage_outputs
-from pipeline.engine.checks import detector_classes, preflight, size_changes
+from pipeline.engine.checks import detector_classes, preflight
 from pipeline.engine.declaration import Stage
 from pipeline.engine.dry_run import DryRun, StageForecast, causes, table
 from pipeline.engine.runner import StageSummary
@@ -209,8 +209,6 @@ def _warn_of_stored_results(stages: list[Target], all_params: Params) -> None:
     """The preflight sees only stages with work to do, but these warnings also concern finished ones."""
     for dataset in (target.dataset for target in stages if target.stage == "instances"):
         detector_classes.warn_of_dropped_masks(dataset, all_params)
-    for dataset in (target.dataset for target in stages if target.stage == "clips"):
-        progress.notice_all(size_changes.warnings(dataset, all_params.entry(dataset)))
 
 
 def require_trained(steps: list[StageForecast]) -> None:

@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from pipeline import params, paths
 from pipeline.engine import absent_footage, extra_maps, raw_scan
-from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, size_changes, split_leaks
+from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
 from pipeline.engine.needed_weights import section_names
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import all_up_to
@@ -97,7 +97,6 @@ def _check_files(dataset: str, all_params: Params, *, backends: bool) -> int:
         print("A run continues without the sequences with these problems: see clips.max_left_out")
     sequence_checks.check_sequences(sequences, dataset, all_params)
     _print_lines(split_warnings(dataset, entry, sequences, list(sizes)))
-    _print_lines(size_changes.warnings(dataset, entry))
     _print_lines(split_leaks.warnings(dataset, entry.source, with_copies, hashes))
     _print_lines(pair_checks.alignment_warnings([files for (name, _), files in given.items() if name == INPUT]))
     if backends and found.usable and check_backends.run(dataset, all_params, list(sizes), found.usable).show():

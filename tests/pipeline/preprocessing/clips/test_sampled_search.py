@@ -2,7 +2,6 @@
 
 from fractions import Fraction
 from itertools import pairwise
-from pathlib import Path
 
 import av
 import cv2
@@ -13,10 +12,9 @@ from hypothesis import strategies as st
 
 from pipeline import params, paths
 from pipeline.context import StageContext
-from pipeline.engine.checks import size_changes
 from pipeline.errors import BadFootage
 from pipeline.io import arrays, manifest, video
-from pipeline.preprocessing.clips import clips, raw_files, sampled_search, shots, trimming
+from pipeline.preprocessing.clips import clips, sampled_search, shots, trimming
 from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage, find_sequences
 from tests.support.raw_videos import CLIPS
@@ -192,20 +190,6 @@ def test_a_size_that_changes_is_refused_as_by_a_full_decode(tmp_path, changed, s
             list(frames)
     with pytest.raises(BadFootage, match=expected):
         cut(file)
-
-
-def test_stored_clips_of_another_size_get_a_warning(project):
-    write_with_other_size(Path("a.mkv"), range(200, 400), (36, 64))
-    unset = dict.fromkeys(["frames_per_second", "scene_threshold", "splits"])
-    source = params.Videos(kind="videos", path="a.mkv", test_frames=0, test_videos=[], **unset)
-    entry = params.Entry.model_construct(source=source, clips=spread())
-    raw_files.run("mine", Path("a.mkv"))
-    assert not [*size_changes.warnings("mine", entry)]
-    shared = {"key": "k", "split": "train", "sequence": "a", "num_frames": 20, "frames_per_second": "16/1"}
-    rows = [{"clip": f"a_{t}", "first_frame": t, **shared} for t in (180, 200, 380, 400)]
-    manifest.write_table(paths.manifest(paths.stage("mine", "clips")), rows, [*rows[0]])
-    (warning,) = size_changes.warnings("mine", entry)
-    assert "a.mkv changes" in warning and "cropped: a_200, a_380;" in warning
 
 
 @pytest.mark.parametrize("kind", ["cut", "dissolve", "fade", "frozen"])
