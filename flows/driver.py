@@ -15,7 +15,7 @@ from flows.last_run import LastRun
 from pipeline import paths
 from pipeline.engine import main_scores, raw_scan, run_log, runner, versions
 from pipeline.engine.cache import file_hashes, foreign_files, stage_outputs
-from pipeline.engine.checks import detector_classes, preflight
+from pipeline.engine.checks import preflight
 from pipeline.engine.declaration import Stage
 from pipeline.engine.dry_run import DryRun, StageForecast, causes, table
 from pipeline.engine.runner import StageSummary
@@ -178,7 +178,6 @@ def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRu
     if needs_tables and not paths.TABLES_DVC_YAML.exists():
         stage_files.write(paths.TABLES_DVC_YAML)
     files = {dataset: raw_scan.list_raw_files(dataset) for dataset in datasets}
-    _warn_of_stored_results(stages, all_params)
     last_run = LastRun(f"{targets[0]}+{len(targets) - 1}", datasets)
     if last_run.is_current():
         return PreparedRun(targets, all_params, last_run)
@@ -203,12 +202,6 @@ def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRu
         if step.record:  # results from `dvc pull` have none yet
             step.record.save(STAGES[step.target.stage], step.target.dataset, Store(paths.store()))
     return PreparedRun(targets, all_params, last_run, steps)
-
-
-def _warn_of_stored_results(stages: list[Target], all_params: Params) -> None:
-    """The preflight sees only stages with work to do, but these warnings also concern finished ones."""
-    for dataset in (target.dataset for target in stages if target.stage == "instances"):
-        detector_classes.warn_of_dropped_masks(dataset, all_params)
 
 
 def require_trained(steps: list[StageForecast]) -> None:
@@ -274,7 +267,6 @@ def dry_run(
     datasets = {stage.dataset for stage in stages}
     versions.require_updated(all_params, datasets)
     files = {dataset: raw_scan.list_raw_files(dataset, dry=True) for dataset in datasets}
-    _warn_of_stored_results(stages, all_params)
     return DryRun(all_params, files, count_clips=count_clips).steps(stages)
 
 

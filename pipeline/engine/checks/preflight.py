@@ -75,7 +75,7 @@ def check_stages(
                 notice("\n  ".join([f"later stages of {dataset} will need:", *lines]))
     if "clips" in stages:
         _say_what_is_slow(dataset, all_params, trains="train" in stages or not knows_targets, is_planned=is_planned)
-    if stages & {"instances", "train"} and not is_planned:
+    if stages & {"instances", "train"}:
         detector_classes.warn_of_dropped_masks(dataset, all_params)
     _suggest_detector(stages, dataset, all_params.entry(dataset))
 
