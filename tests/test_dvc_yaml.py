@@ -151,7 +151,6 @@ def test_each_curve_of_the_plot_is_a_column_of_the_losses(tmp_path, see):
     assert losses["generator_total"].count() == 2
 
 
-def test_git_ignores_the_page_of_plots_and_the_remarks_in_a_new_project(project):
+def test_git_ignores_the_page_of_plots_in_a_new_project(project):
     create.create_if_missing()
     assert subprocess.run(["git", "check-ignore", "--quiet", "dvc_plots/index.html"]).returncode == 0
-    assert subprocess.run(["git", "check-ignore", "--quiet", "data/mine/train/remarks.txt"]).returncode == 0

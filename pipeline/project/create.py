@@ -20,7 +20,6 @@ from pipeline.runtime import log
 IGNORED_BY_GIT = (
     "/.prefect/",
     "/.store",
-    "/data/*/train/remarks.txt",
     "/dvc_plots/",
     "/reports/*.backends/",
     "/runs/",

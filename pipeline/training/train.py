@@ -51,7 +51,7 @@ def run(
 ) -> Windows:
     """Trains a generator, and returns the training data.
 
-    Writes `networks/` (the trained generator), `losses.csv`, `remarks.txt` and `previews/`.
+    Writes `networks/` (the trained generator and `remarks.txt`), `losses.csv` and `previews/`.
 
     `image` is given only for the stage train_image_generator.
     Another `network`, such as a baseline, may need another `reader`.
@@ -227,9 +227,8 @@ def _write_remarks(state: TrainingState, p: params.Train, context: TrainingConte
     warnings, remarks = diagnostics.rise_remarks(losses, p), diagnostics.remarks(losses, p)
     if state.step < p.total_steps:
         remarks.insert(0, f"This is the model of step {state.step} of {p.total_steps}, as train.stop_at says.")
-    for folder in (context.out, paths.networks(context.out)):  # DVC shares only the second
-        folder.mkdir(exist_ok=True)
-        (folder / "remarks.txt").write_text("".join(f"{remark}\n" for remark in (*warnings, *remarks)))
+    paths.networks(context.out).mkdir(exist_ok=True)
+    (paths.networks(context.out) / "remarks.txt").write_text("".join(f"{line}\n" for line in (*warnings, *remarks)))
     loop.warn(warnings, context.title)
     for remark in remarks:
         log.say(f"{context.title}: {remark}")

@@ -152,7 +152,7 @@ def _newest_unknown(target: Target, files: Files, suspects: set[str], *, has_lis
     """Returns the newest of the `suspects` that neither DVC nor the store knows."""
     suspects = suspects - _as_locked(target, files, operator.eq)
     if STAGES[target.stage].is_main_model:
-        suspects.discard("remarks.txt")  # DVC does not track it
+        suspects.discard("remarks.txt")  # earlier releases wrote it beside `networks`, and DVC does not track it
     if not suspects:
         return None
     with waiting(f"{target}: checking the files in {target.folder}"):
