@@ -61,11 +61,7 @@ class TableRow:
 
 
 def score_rows(
-    columns: Sequence[Mapping[Any, Any]],
-    metrics: Sequence[Metric] = METRICS,
-    *,
-    ranked: bool = False,
-    unranked: Sequence[int] = (),
+    columns: Sequence[Mapping[Any, Any]], *, ranked: bool = False, unranked: Sequence[int] = ()
 ) -> list[TableRow]:
     """Returns a row for each metric that has a value. `columns`: the scores of each method, by their keys.
 
@@ -73,7 +69,7 @@ def score_rows(
     significant digits, and its smallest at least two. The columns `unranked` are never marked.
     """
     rows = []
-    for metric in metrics:
+    for metric in METRICS:
         values = [column.get(metric.key) for column in columns]
         known = [value for value in values if value is not None and isfinite(value)]
         if known and ranked:
