@@ -77,7 +77,6 @@ def check_stages(
         _say_what_is_slow(dataset, all_params, trains="train" in stages or not knows_targets, is_planned=is_planned)
     if stages & {"instances", "train"}:
         detector_classes.warn_of_dropped_masks(dataset, all_params)
-    _suggest_detector(stages, dataset, all_params.entry(dataset))
 
 
 def require(stages: Collection[str], dataset: str, all_params: Params) -> None:
@@ -105,14 +104,6 @@ def _say_what_is_slow(dataset: str, all_params: Params, *, trains: bool, is_plan
         )
     if trains:
         training_processes("train", dataset, all_params)
-
-
-def _suggest_detector(stages: set[str], dataset: str, entry: params.Entry) -> None:
-    if "pose" in stages and entry.pose.backend == "mediapipe":
-        notice(
-            f"datasets.{dataset}.pose.backend is mediapipe, which also takes animals and things for people: "
-            "detr_mediapipe finds only people. If you change it, this stage and all later ones run again"
-        )
 
 
 def list_missing(

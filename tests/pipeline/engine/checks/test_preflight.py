@@ -23,13 +23,10 @@ def refusal(dataset: str, changes: dict, stage: str = "clips") -> str:
 
 
 @pytest.mark.parametrize("backend", ["mediapipe", "detr_mediapipe"])
-def test_poses_need_detr_or_get_a_notice(backend, capsys, monkeypatch):
-    monkeypatch.setattr(preflight.weights, "path_of", lambda name: None)
+def test_poses_need_detr_only_with_its_backend(backend):
     all_params = changed({"datasets.smoke.pose.backend": backend})
-    preflight.check_stages({"pose"}, "smoke", all_params)
-    has_notice = "datasets.smoke.pose.backend is mediapipe" in capsys.readouterr().err
     needs_detr = "detr-resnet-50" in needed_weights.names_of_weights("smoke", all_params, ["pose"])
-    assert (has_notice, needs_detr) == (backend == "mediapipe", backend == "detr_mediapipe")
+    assert needs_detr == (backend == "detr_mediapipe")
 
 
 def test_pck_needs_detr_whatever_a_stored_project_names():
