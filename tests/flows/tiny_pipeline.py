@@ -137,7 +137,7 @@ for tiny_stage in (
     tiny("train", "dataset", "clips", "dataset", uses_device=True, trains_generator=True),
 ):
     stages.STAGES[tiny_stage.name] = tiny_stage
-fingerprint.reached_modules = lambda *_: []
+fingerprint.reached_modules = lambda *_, **__: []
 sequence_jobs.find_sequences = lambda source, files: [
     SourceSequence(Path(file).stem, source.kind, (file,), {}) for file in files
 ]
