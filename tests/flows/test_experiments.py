@@ -54,7 +54,7 @@ def test_an_older_model_keeps_its_scores_and_has_an_unknown_record(capsys):
     psnr = json.loads(Path("data/base/evaluate/metrics.json").read_text())["vid2vid"]["psnr"]
     assert "warning" not in printed(capsys, "export base shared")
     card = Path("shared/README.md").read_text()
-    assert f"| PSNR | {psnr:.2f}" in card and "| versions | unknown |" in card
+    assert f"| PSNR | {psnr:.1f}." in card and "| versions | unknown |" in card
     change(seed=1)
     for command in ("export base old", "export base old --onnx"):
         with pytest.raises(SystemExit, match="because train.seed is 1 .* export the folder data/base/train/networks"):

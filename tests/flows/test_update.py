@@ -151,7 +151,8 @@ def test_an_update_that_is_killed_at_any_file_can_be_repeated_and_then_warns(fol
         with pytest.raises(KeyboardInterrupt):
             update.migrate()
         try:
-            assert not outdated("video")
+            driver.require_runnable(steps := [*outdated("video").values()], load(paths.PARAMS))
+            assert not steps
         except InputError as error:
             assert "vid2vid update" in str(error)
         update.migrate()
@@ -199,7 +200,7 @@ def test_a_copy_of_an_entry_shares_its_adopted_results():
     text = paths.PARAMS.read_text().replace("  typed:\n", "  typed: &typed\n")
     paths.PARAMS.write_text(text.replace("\nmachine:", "\n  heir: {<<: *typed}\nmachine:"))
     main(["scan", "typed"])
-    assert {name: step.missing for name, step in outdated("heir").items() if step.missing} == {}
+    assert [name for name, step in outdated("heir").items() if step.missing] == ["dataset"]  # only an index
     before = load(paths.PARAMS).entry("typed")
     recomputing.save_request("clips", [Target("clips", "heir")])
     assert load(paths.PARAMS).entry("typed") == before != load(paths.PARAMS).entry("heir")
