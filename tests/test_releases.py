@@ -148,10 +148,10 @@ def test_a_run_ends_with_the_main_scores_beside_a_baseline(project, monkeypatch,
     assert run("base", "report") == 0
     table = capsys.readouterr().out.splitlines()
     scores = json.loads((paths.stage("base", "evaluate") / "metrics.json").read_text())
-    assert any(line.split()[:3] == ["vid2vid", "frozen", "first"] for line in table)
+    assert any(line.split()[:3] == ["vid2vid", "copy", "first"] for line in table)
     (psnr,) = (line.replace("*", "").split()[2:4] for line in table if line.startswith("PSNR"))
     assert psnr == [f"{scores[method]['psnr']:.2f}" for method in ("vid2vid", "copy_first_frame")]
-    assert any(line.startswith("On test footage (16 frames), ") for line in table)
+    assert any(line.startswith("On later frames of the training videos (16 frames), ") for line in table)
 
 
 def test_given_depth_keeps_its_range(project):

@@ -118,7 +118,8 @@ def _plan_and_check(target: Target, store: Store, *, is_checked: bool) -> tuple[
         check()  # it has the better message
         raise
     missing = [job for job in planned.jobs if not job.is_stored()]
-    kept_models.require_kept(planned, [job.name for job in missing])
+    if refusal := kept_models.refusal(planned, [job.name for job in missing]):
+        raise InputError(refusal)
     if missing or not planned.jobs:
         check()
         planned.kind.check_before_computing()

@@ -23,7 +23,7 @@ def footage(project):
     new_dataset.run("mine", project / "raw", like="frames")
     paths.PARAMS.write_text(
         paths.PARAMS.read_text()
-        .replace("test_frames: 60", "test_frames: 0\n      skip_fades: false")
+        .replace("test_frames: 60", "test_frames: 0")
         .replace("  frames: 30\n", "  frames: 10\n")
     )
     return project / "raw"

@@ -9,13 +9,13 @@ from pydantic import ValidationError
 
 from pipeline import params, paths
 from pipeline.engine.cache import file_hashes, stage_outputs
-from pipeline.engine.cache.keys import StageKeys
+from pipeline.engine.cache.keys import FORMULA, StageKeys
 from pipeline.engine.declaration import Stage
 from pipeline.engine.job_interface import Inputs
 from pipeline.engine.plan import StagePlan
 from pipeline.engine.sequence_jobs import footage_hash
 from pipeline.engine.stages import STAGES
-from pipeline.io import dvc_lock, outputs
+from pipeline.io import arrays, dvc_lock, outputs
 from pipeline.io.store import Store
 from pipeline.params import earlier
 from pipeline.params.file import merge
@@ -79,6 +79,8 @@ class RunRecord:
         files = {name: sha256 for name, sha256 in hashes.get(stage.name, {}).items() if not name.startswith("--")}
         recompute = int(hashes.get(stage.name, {}).get(file_hashes.RECOMPUTE, 0))
         settings, versions = locked_settings(locked, stage, dataset), locked_versions(locked, stage.name, dataset)
+        if not locked and in_use and not _has_earlier_clips(dataset):  # nothing says what has made the output
+            versions = {"cache_keys": FORMULA, "stage": stage.version}
         record = cls(in_use, settings, None, files, hashes.get(file_hashes.CODE, {}), recompute, versions)
         return record if in_use or settings else None
 
@@ -113,6 +115,11 @@ class RunRecord:
             if not file.is_file() or file.read_text() != text:
                 with outputs.replacing(file) as new:
                     new.write_text(text)
+
+
+def _has_earlier_clips(dataset: str) -> bool:
+    file = next(paths.stage(dataset, "clips").glob("*/frames.zip"), None)
+    return file is not None and "versions" not in arrays.reading(file).attributes
 
 
 def _locked_hashes(lock_entry: dict[str, Any], dataset: str) -> dict[str, Any]:

@@ -5,21 +5,21 @@ from pipeline.engine.cache import adopted, stage_outputs
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.plan import StagePlan
 from pipeline.engine.stages import STAGES, TRAININGS
-from pipeline.errors import InputError
 from pipeline.runtime.graphs import reachable
 from pipeline.runtime.hashing import key_of
 
 
-def require_kept(plan: StagePlan, missing: list[str], *, has_new_inputs: bool = False) -> None:
-    """Raises InputError with the command that replaces the model. `missing`: the jobs without a result."""
+def refusal(plan: StagePlan, missing: list[str], *, has_new_inputs: bool = False) -> str:
+    """Returns why the stage must not run, or an empty string. `missing`: the jobs without a result."""
     stage, dataset = plan.keys.stage, plan.keys.dataset
     if stage.name not in reachable(TRAININGS & STAGES.keys(), lambda name: STAGES[name].reads()):
-        return
-    if problem := _lost(plan, missing) or (not has_new_inputs and _outdated_by_release(plan)):
-        raise InputError(
-            f"{stage.name}@{dataset} {problem}. To recompute it, which replaces the model, run "
-            f"`vid2vid run {dataset} --recompute {stage.name}`; `vid2vid export` saves the model first"
-        )
+        return ""
+    if not (problem := _lost(plan, missing) or ("" if has_new_inputs else _outdated_by_release(plan))):
+        return ""
+    return (
+        f"{stage.name}@{dataset} {problem}. To recompute it, which replaces the model, run "
+        f"`vid2vid run {dataset} --recompute {stage.name}`; `vid2vid export` saves the model first"
+    )
 
 
 def _lost(plan: StagePlan, missing: list[str]) -> str:
@@ -37,6 +37,8 @@ def _outdated_by_release(plan: StagePlan) -> str:
     last = RunRecord.last(stage, dataset, keys.store) if chosen != keys.in_use else None
     if not last or last.versions.items() >= keys.versions.items():
         return ""
+    if stage.per != "sequence" and last.inputs is None and not stage_outputs.lock_entry(stage, dataset):
+        return ""  # it is not known whether the user has changed something
     before = entry.model_copy(update=last.sections(entry))
     settings = ([one.key_fields() for one in stage.settings_of(either).values()] for either in (before, entry))
     if next(settings) != next(settings) or last.recompute != entry.recompute.get(stage.name, 0):

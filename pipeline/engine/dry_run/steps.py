@@ -193,10 +193,17 @@ class DryRun:
         not_stored = (name for name, key in plan.chosen.items() if not self._store.has(key))
         missing = {name: plan.inputs[name] for name in not_stored if plan.chosen[name] not in unusable}
         has_new_inputs = any(earlier.changes for earlier in self._upstream_forecasts(target).values())
-        kept_models.require_kept(plan, [*missing], has_new_inputs=has_new_inputs)
+        problem = kept_models.refusal(plan, [*missing], has_new_inputs=has_new_inputs)
         last = RunRecord.last(stage, target.dataset, self._store)
         step = StageForecast(
-            target, rows, is_outdated=True, changes=changes, missing=missing, keys=plan.keys, record=last
+            target,
+            rows,
+            is_outdated=True,
+            changes=changes,
+            missing=missing,
+            problem=problem,
+            keys=plan.keys,
+            record=last,
         )
         why = [causes.LOST] if has_all_keys else self._causes(step, plan, now, before)
         if isinstance(plan.kind, SequenceJobs):

@@ -167,7 +167,13 @@ def test_a_prune_that_cannot_read_another_project_can_be_repeated(project):
 def test_prune_keeps_what_a_failed_stage_has_finished(footage):  # noqa: F811
     (footage / "frames/seq03/5.png").write_text("damaged")
     raw_scan.scan("mine")
-    change_params(paths.PARAMS, {"machine": IN_PROCESS, "datasets": {"mine": {"clips": {"max_left_out": 0.0}}}})
+    change_params(
+        paths.PARAMS,
+        {
+            "machine": IN_PROCESS,
+            "datasets": {"mine": {"source": {"skip_fades": False}, "clips": {"max_left_out": 0.0}}},
+        },
+    )
     first = runner.run("clips", "mine")
     store_admin.prune()
     second = runner.run("clips", "mine")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from flows import driver
+from flows import driver, update
 from flows.run import run
 from pipeline import paths
 from pipeline.engine import raw_scan, runner
@@ -23,7 +23,16 @@ from tests.support.dry_runs import (
     dry,  # noqa: F401
     outdated,
 )
-from tests.support.stored_projects import BASE, DRIVE, EDIT, STREETS, VIDEO, as_released, open_copy, open_recomputed  # noqa: F401
+from tests.support.stored_projects import (
+    BASE,
+    DRIVE,
+    EDIT,
+    STREETS,
+    TUNED,
+    VIDEO,
+    open_copy,
+    open_recomputed,
+)
 from tests.support.training_runs import call_in_step, files
 
 pytestmark = pytest.mark.slow
@@ -55,7 +64,7 @@ def write_video(name, reverse="first.mp4"):
 def test_a_finished_project_is_up_to_date_and_stays_as_it_is(drive, dry):  # noqa: F811
     before = files(Path())
     assert dry() == dict.fromkeys(STAGES, UP_TO_DATE)
-    assert dry("clips", "dataset") == dict.fromkeys(STAGES[:4], UP_TO_DATE)
+    assert dry("drive", "dataset") == dict.fromkeys(STAGES[:4], UP_TO_DATE)
     write_video("third.mp4")
     assert outdated(dry())
     written = {name for name, content in files(Path()).items() if before.get(name) != content}
@@ -133,9 +142,10 @@ def test_pulled_clips_are_not_cut_again_and_bad_footage_is_no_work(drive, dry): 
 
 
 def test_what_a_run_lacks_is_said(drive, dry):  # noqa: F811
-    with pytest.raises(InputError, match="clips has no test clips"):
-        dry("clips")
-    change(train={"precision": "float16"})
+    change(source={"test_frames": 0})
+    with pytest.raises(InputError, match="drive has no test clips"):
+        dry()
+    change(source={"test_frames": 10}, train={"precision": "float16"})
     with pytest.raises(InputError, match="float16 needs a GPU"):
         dry()
 
@@ -160,16 +170,16 @@ def test_a_model_that_was_pulled_without_its_clips_is_not_said_to_be_trained(dri
 
 @pytest.mark.parametrize("kept", ["work", "phases"])
 def test_a_training_of_the_last_release_goes_on_with_other_threads(dry, capsys, monkeypatch, kept):  # noqa: F811
-    open_copy(DRIVE)
+    open_copy(TUNED)
     shutil.copytree(f"unfinished/{kept}", paths.store() / kept)
-    change(train={"seed": 1})
     change_params(paths.PARAMS, {"machine": {"threads": 2}})
-    assert dry()["train"] == ("resumes after step 3 of 5", "train.seed is 1 (was 0)")
+    update.migrate()
+    assert dry("tuned", "train")["train"][0] == "resumes after step 8 of 22"
     notice.cache_clear()
-    call_in_step(3, sys.exit, monkeypatch)
-    assert compute("train")["train"] == 1
+    call_in_step(8, sys.exit, monkeypatch)
+    assert runner.run("train", "tuned").computed == 1
     printed = capsys.readouterr().err
-    assert "continues after step 3 of 5" in printed and printed.count("not equal, bit for bit") == 1
+    assert "continues after step 8 of 22" in printed and printed.count("not equal, bit for bit") == (kept == "phases")
     assert not list(paths.store().glob("work/*"))
 
 
