@@ -1,16 +1,19 @@
 """The jobs that cut raw footage into clips."""
 
+from dataclasses import replace
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths
+from pipeline.engine import extra_maps
 from pipeline.engine.checks import duplicates, file_roles, sequence_checks, split_leaks
 from pipeline.engine.job_interface import Inputs, JobKind
 from pipeline.errors import InputError
 from pipeline.io import captions, manifest
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
+from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.clips import filters, raw_files, splits
 from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
 from pipeline.runtime.hashing import key_of
@@ -39,7 +42,12 @@ class SequenceJobs(JobKind):
     @cached_property
     def sequences(self) -> dict[str, SourceSequence]:
         sequence_checks.check_sequences(self._duplicates.used, self.dataset, self.all_params)
-        return {sequence.name: sequence for sequence in self._duplicates.used}
+        sequences = {sequence.name: sequence for sequence in self._duplicates.used}
+        if INPUT in self.entry.extra_maps and isinstance(source := self.entry.source, params.OwnFiles):
+            for (map_name, name), given in extra_maps.find_given_maps(self.entry, [*self.upstream.raw]).items():
+                if map_name == INPUT and name in sequences.keys() - source.offsets.keys():
+                    sequences[name] = replace(sequences[name], input_files=(*given.files,), input_layer=given.layer)
+        return sequences
 
     def copies(self) -> dict[str, str]:
         return self._duplicates.originals
@@ -58,6 +66,7 @@ class SequenceJobs(JobKind):
                 "parameters": sequence.parameters,
                 "problem": sequence.problem,
             }
+            | ({"input": [hashes[file] for file in sequence.input_files]} if sequence.input_files else {})
             for name, sequence in self.sequences.items()
         }
 

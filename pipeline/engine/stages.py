@@ -61,7 +61,7 @@ STAGES = {
             settings={"p": params.Clips},
             needs=(Need.ROOT,),
             splits=(*LABELLED_SPLITS, TRAIN_IMAGE),
-            version=2,
+            version=3,
         ),
         Stage(
             "segmentation_model",

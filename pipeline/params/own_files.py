@@ -45,7 +45,7 @@ class OwnFiles(Section):
     frames longer than their input."""
     offsets: dict[str, int] = {}  # noqa: RUF012
     """For pairs, by the name of a sequence: the number of frames by which its input starts later than its target.
-    Negative = earlier. `vid2vid new` measures them."""
+    Negative = earlier. The stage `clips` measures those of other sequences."""
     group_by: Annotated[str, AfterValidator(checked_group_pattern)] | None = None
     """The pattern that names the group of a sequence, such as its speaker. It matches the start of the path:
     `'{group}'` is the first folder, `'*/{group}'` the second, and `'{group}_*'` the text before the first `_`."""

@@ -98,7 +98,11 @@ def _check_files(dataset: str, all_params: Params, *, backends: bool) -> int:
     sequence_checks.check_sequences(sequences, dataset, all_params)
     _print_lines(split_warnings(dataset, entry, sequences, list(sizes)))
     _print_lines(split_leaks.warnings(dataset, entry.source, with_copies, hashes))
-    _print_lines(pair_checks.alignment_warnings([files for (name, _), files in given.items() if name == INPUT]))
+    _print_lines(
+        pair_checks.alignment_warnings(
+            [files for (name, _), files in given.items() if name == INPUT], getattr(entry.source, "offsets", ())
+        )
+    )
     if backends and found.usable and check_backends.run(dataset, all_params, list(sizes), found.usable).show():
         return 1
     return 1 if found.problems else 0

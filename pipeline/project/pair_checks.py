@@ -1,6 +1,6 @@
 """Checks the content of pairs on a bounded sample: their alignment, and the range of 16-bit targets."""
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from math import ceil
 from pathlib import Path
@@ -8,17 +8,16 @@ from pathlib import Path
 import numpy as np
 
 from pipeline.errors import InputError, format_names
-from pipeline.io import ffmpeg_commands, video
+from pipeline.io import ffmpeg_commands
 from pipeline.io.images.reading import white_level
+from pipeline.preprocessing.clips import pair_offsets
 from pipeline.preprocessing.clips.given_maps import GivenMap
-from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values, clip_stuck_pixels
+from pipeline.preprocessing.clips.given_maps.reading import MapFiles, clip_stuck_pixels
 from pipeline.runtime.progress import track
 from pipeline.vision import alignment
 
 SAMPLED = 8
 """The number of sequences that are compared, and of frames from each that give the range of its values."""
-COMPARED_FRAMES = 64
-"""From the middle of a sequence. Offsets of less than half as many frames are found."""
 NARROW_RANGE = 0.1
 """A target that uses a smaller share of its scale has fewer than 26 grey levels in the 8-bit clips."""
 
@@ -26,42 +25,37 @@ NARROW_RANGE = 0.1
 def measure_offsets(inputs: Sequence[GivenMap]) -> dict[str, int]:
     """Returns `source.offsets`. If a pair of the sample has an offset, all pairs are measured."""
     videos = _without_stacks(inputs)
-    if not any(map(_time_offset, _evenly_spaced(videos))):
+    if not any(map(pair_offsets.time_offset, _evenly_spaced(videos))):
         return {}
-    measured = {given.sequence.name: _time_offset(given) for given in track(videos, "measuring offsets", len(videos))}
+    measured = {
+        given.sequence.name: pair_offsets.time_offset(given)
+        for given in track(videos, "measuring offsets", len(videos))
+    }
     return {name: offset for name, offset in measured.items() if offset}
-
-
-def _time_offset(given: GivenMap) -> int:
-    with suppress(InputError):  # other checks report unreadable files
-        return alignment.time_offset(*_gradients(given))
-    return 0
-
-
-def _gradients(given: GivenMap) -> list[np.ndarray]:
-    return [np.array([*map(alignment.gradient_magnitude, side)]) for side in _read_frames(given)]
 
 
 def _without_stacks(inputs: Sequence[GivenMap]) -> list[GivenMap]:
     return [given for given in inputs if "pages" not in given.sequence.parameters]
 
 
-def alignment_warnings(inputs: Sequence[GivenMap]) -> Iterator[str]:
-    """Yields a warning for each sampled pair with an offset in time, and for identical pairs and different views.
+def alignment_warnings(inputs: Sequence[GivenMap], fixed: Collection[str] = ()) -> Iterator[str]:
+    """Yields a warning for a sample of identical pairs, different views, and wrong offsets in time.
 
+    `fixed`: the sequences in `source.offsets`. The stage `clips` aligns all others.
     Raises InputError if all are identical.
     """
     sample = _evenly_spaced(_without_stacks(inputs))
     identical, different = [], []
     for given in track(sample, "comparing inputs and targets", len(sample)):
         with suppress(InputError):  # other checks report unreadable files
-            if all(map(np.array_equal, *_read_frames(given))):
+            if all(map(np.array_equal, *pair_offsets.read_frames(given))):
                 identical.append(given.sequence.name)
                 continue
-            gradients = _gradients(given)
+            gradients = pair_offsets.gradients(given)
             if offset := alignment.time_offset(*gradients):
                 name, total = given.sequence.name, offset + given.paired().offset
-                yield f"warning: the input of {name} is shifted in time: add {{{name}: {total}}} to source.offsets"
+                if name in fixed:
+                    yield f"warning: the input of {name} is shifted in time: set {{{name}: {total}}} in source.offsets"
             elif alignment.views_differ(*gradients):
                 different.append(given.sequence.name)
     if identical and len(identical) == len(sample):
@@ -79,23 +73,6 @@ def alignment_warnings(inputs: Sequence[GivenMap]) -> Iterator[str]:
             f"warning: the input and the target of {format_names(different)} do not line up "
             f"({len(different)} of {len(sample)} compared): check that they show the same scene and field of view"
         )
-
-
-def _read_frames(given: GivenMap) -> tuple[Iterator[Values], Iterator[Values]]:
-    """Returns the inputs and the targets from the middle of a sequence."""
-    pairs = given.paired()
-    start = max(0, pairs.offset, (pairs.num_paired - COMPARED_FRAMES) // 2)
-    frames = range(start, pairs.num_paired)[:COMPARED_FRAMES]
-    targets, numbers = _open_target(given)
-    return pairs.read(frames, grey=False, name=given.name), targets.read([numbers[t] for t in frames], grey=False)
-
-
-def _open_target(given: GivenMap) -> tuple[MapFiles, Sequence[int]]:
-    """Returns the files of the target, and the number that each frame of the dataset has in them."""
-    targets = MapFiles([given.root / file for file in given.sequence.files])
-    if not targets.video:
-        return targets, range(len(targets))
-    return targets, video.numbers_in_file(targets.files[0], given.sequence.parameters["frames_per_second"]).tolist()
 
 
 def require_wide_range(root: Path, targets: Sequence[Sequence[str]]) -> None:

@@ -13,7 +13,7 @@ from jaxtyping import Bool, Float
 from scipy.ndimage import find_objects, gaussian_filter
 
 from pipeline.io import stored_flow
-from pipeline.io.images.pixels import Region
+from pipeline.io.images.pixels import Region, resize_channels
 from pipeline.training.augmentation import borders
 
 HIGHEST_ID = 2**15 - 1
@@ -96,7 +96,7 @@ def _resize_object(obj: CutOut, height: int, width: int) -> tuple[CutOut, Float[
     """
 
     def resize(values: np.ndarray, interpolation: int) -> np.ndarray:
-        scaled = cv2.resize(values, (width, height), interpolation=interpolation)
+        scaled = resize_channels(values, (width, height), interpolation)
         return scaled.reshape(height, width, *values.shape[2:])
 
     inside = (obj["instance"] > 0).astype(np.float32)

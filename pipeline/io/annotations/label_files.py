@@ -171,7 +171,7 @@ class LabelImages:
             return np.asarray(image.convert("L") if self.coding == "grey" else image)
         ids = np.asarray(image)
         if ids.itemsize > 1:
-            ids = np.where(ids == 2**16 - 1, VOID, ids)
+            ids = np.where((ids == 2**16 - 1) | (ids.astype(np.int64) == -1), VOID, ids)
         if ids.min() < 0 or ids.max() > VOID:
             raise InputError(
                 f"{path}: label ids are 0 to {VOID}, but this image has values from {ids.min()} to {ids.max()}"

@@ -97,6 +97,7 @@ def unpack(
         return np.minimum(value, 1), np.where(value > 0, white_as_one, NO_OBJECT)
     class_channel = CHANNELS.index(packing.classes) if packing.classes in CHANNELS else 0
     value = values[..., class_channel].astype(np.int64)
+    value[value == -1] = LARGEST
     if packing.divisor and packing.divide_all:
         classes = np.where(value == LARGEST, VOID, value // packing.divisor)
         return classes, np.where(value % packing.divisor, value, NO_OBJECT)

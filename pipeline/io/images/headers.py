@@ -1,5 +1,6 @@
 """Opens image files, and reads what their headers say: size, depth, orientation, pages and compression."""
 
+import re
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -15,7 +16,7 @@ from pipeline.runtime.progress import heartbeat
 MOST_PIXELS = 2**28
 """Largest image: 16384x16384. Phones take pictures of up to 200 million pixels."""
 
-LOSSY = frozenset({"JPEG", "MPO", "JPEG2000", "WEBP"})
+LOSSY = frozenset({"JPEG", "MPO", "JPEG2000"})
 """Formats and compressions that change the values of pixels a little."""
 
 HEIC_SIGNATURE = b"ftypheic"
@@ -88,6 +89,8 @@ def has_profile(path: Path) -> bool:
 def is_lossy(path: Path) -> bool:
     """Returns whether the compression may have changed values a little."""
     with open_image(path) as image:
+        if image.format == "WEBP":  # the first chunk with pixels is VP8L if it is lossless, and otherwise VP8
+            return re.findall(rb"VP8[L ]", path.read_bytes())[:1] != [b"VP8L"]
         return not LOSSY.isdisjoint({image.format, str(image.info.get("compression")).upper()})
 
 

@@ -56,7 +56,14 @@ def resized(image: np.ndarray, size: tuple[int, ...]) -> np.ndarray:
     """Scales an image to `size`, which is width and height."""
     if image.shape[1::-1] == size:
         return image.reshape(image.shape[:2]) if image.shape[2:] == (1,) else image  # as OpenCV would
-    return cv2.resize(image, size, interpolation=cv2.INTER_AREA if size[0] < image.shape[1] else cv2.INTER_LINEAR)
+    return resize_channels(image, size, cv2.INTER_AREA if size[0] < image.shape[1] else cv2.INTER_LINEAR)
+
+
+def resize_channels(image: np.ndarray, size: tuple[int, ...], interpolation: int) -> np.ndarray:
+    """Does what `cv2.resize` does, for any number of channels. Its INTER_AREA takes at most four."""
+    if image.ndim < 3 or image.shape[2] <= 4:
+        return cv2.resize(image, size, interpolation=interpolation)
+    return np.dstack([resize_channels(image[..., n : n + 4], size, interpolation) for n in range(0, image.shape[2], 4)])
 
 
 def round_to_uint8(values: np.ndarray) -> np.ndarray:

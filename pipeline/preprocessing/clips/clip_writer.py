@@ -84,6 +84,8 @@ class FootageWriter:
         attributes = {**self.made_by, **row, "source_kind": sequence.kind}
         if sequence.is_still:
             attributes["simulated_motion"] = True
+        if sequence.input_files and "offset" in sequence.parameters:  # it was measured, and so is in no setting
+            attributes["aligned"] = {name: sequence.parameters.get(name) for name in ("offset", "frame_range")}
         if footage.picture or boxes:
             attributes["crop"] = {"picture": footage.picture, "boxes": boxes}
         labelled = clip_files.write(

@@ -16,7 +16,7 @@ from pipeline.io import manifest
 from pipeline.io.manifest import Row
 from pipeline.io.outputs import link_or_copy
 from pipeline.params.clips import is_turned
-from pipeline.preprocessing.clips import camera_moves, repeats, telecine
+from pipeline.preprocessing.clips import camera_moves, pair_offsets, repeats, telecine
 from pipeline.preprocessing.clips.clip_writer import FootageWriter, Tap, clip_row
 from pipeline.preprocessing.clips.overlaps import NumberedFrames
 from pipeline.preprocessing.clips.parts import PART_FRAMES, divide
@@ -34,6 +34,7 @@ PART_ROWS = "rows.json"
 
 def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context: StageContext) -> None:
     """Opens a video or a folder of images, plans its clips, and writes them."""
+    sequence = pair_offsets.aligned(sequence, root, p)
     footage = open_sequence(sequence, root, context.in_parts, p)
     footage = camera_moves.animate_if_still(footage, sequence, p)
     if reason := _why_other_orientation(footage, p):

@@ -7,6 +7,7 @@ import numpy as np
 from jaxtyping import Bool, Float, Float32, UInt8
 
 from pipeline.errors import InputError
+from pipeline.io.images.pixels import resize_channels
 from pipeline.preprocessing.clips.sources import Bars, SourceFrame
 from pipeline.runtime.progress import notice
 from pipeline.vision.boxes import Box
@@ -98,7 +99,7 @@ def _scale_and_crop(
 ) -> np.ndarray:
     """Scales an image to `size`, and returns its middle."""
     if size != image.shape[1::-1]:
-        image = cv2.resize(image, size, interpolation=interpolation)
+        image = resize_channels(image, size, interpolation)
     left, top = (size[0] - width) // 2, (size[1] - height) // 2
     return np.ascontiguousarray(image[top : top + height, left : left + width])
 

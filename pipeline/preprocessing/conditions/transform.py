@@ -9,6 +9,7 @@ import numpy as np
 from jaxtyping import Float, Float32, Num, UInt8
 
 from pipeline.io import stored_flow
+from pipeline.io.images.pixels import resize_channels
 
 type Frames = np.ndarray | list[np.ndarray]
 """An array `t h w *c`, or a list of its frames. A transform never changes them, and copies what it needs of a list."""
@@ -103,7 +104,7 @@ class Transform:
         shape = len(frames), *self.size, *frames[0].shape[2:]
         if changed[0].shape[:2] != self.size:
             interpolation = cv2.INTER_AREA if self.area_interpolation else interpolation
-            resize = partial(cv2.resize, dsize=self.size[::-1], interpolation=interpolation)
+            resize = partial(resize_channels, size=self.size[::-1], interpolation=interpolation)
             changed = _computing_in_float32(resize, changed).reshape(shape)
         if not self.flipped:
             return np.ascontiguousarray(changed)

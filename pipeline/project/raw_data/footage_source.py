@@ -47,6 +47,7 @@ FEW_COLOURS = 32
 FEW_COLOURS_SHARE = 0.85
 """Those colours cover more than this share of the pixels that are not black."""
 
+LABEL_ARRAYS = re.compile(rf"(^|/)({'|'.join(LABELS)})/.*\.(np[yz]|mat|h5|pt|p[gn]m|tga|exr|jp2)$", re.IGNORECASE)
 OTHER_LABELS = re.compile(r"\.(json|xml)$|(^|/)labels/.*\.txt$", re.IGNORECASE)
 
 SAMPLED_FOR_REPEATS = 5
@@ -177,6 +178,11 @@ def _check_without_labels(path: Path, files: list[str], task: Task, choices: Cho
     if choices.palette or choices.packing:
         option = f"--palette {choices.palette}" if choices.palette else "--packing"
         raise InputError(f"{option}: {path} has no frames with label images, or --task is not street")
+    if task.learns_from_labels and not choices.footage and (unread := next(filter(LABEL_ARRAYS.search, files), None)):
+        raise InputError(
+            f"{path / unread}: labels in this format cannot be read: save them as PNG, "
+            "or move them away to have labels predicted"
+        )
     if task.learns_from_labels and (unread := next(filter(OTHER_LABELS.search, files), None)):
         notice(
             f"{unread} is not read. If it has labels, export them as masks or polygons with their frames: "

@@ -199,7 +199,13 @@ def _reading_of_named_palette(
     palette = class_lists.load(named, void)
     if named.lower().endswith((".yaml", ".yml")):  # its owner can add an id
         return label_classes.reading_with_palette(palette, survey, packing)
-    return label_classes.reading_with_extended_palette(palette, survey, packing)
+    reading = label_classes.reading_with_extended_palette(palette, survey, packing)
+    if Path(named).name.lower() == class_lists.CLASS_NAMES and (count := len(palette.classes)) in reading.unknown:
+        raise InputError(
+            f"{named} names {count} classes, but the labels also have the id {count}, so all names may be shifted: "
+            "add the missing name, as the first line if the id 0 means no label"
+        )
+    return reading
 
 
 def _save_palette(name: str, source: params.Frames, palette: Palette) -> params.Frames:

@@ -89,7 +89,7 @@ def _read_values(path: Path) -> set[Value]:
     except BadFootage:
         return set()
     if image.mode[0] == "I":
-        return {(value,) for value in np.unique(np.asarray(image)).tolist()}
+        return {(VOID if value == -1 else value,) for value in np.unique(np.asarray(image)).tolist()}
     if is_deep(path) and (deep := read_16_bits(path)) is not None:
         pixels = np.zeros((*deep.shape[:2], 4), np.uint16)
         pixels[..., : deep.shape[2]] = deep
@@ -124,8 +124,10 @@ def _guess_divisor(values: list[int], small: set[int]) -> params.Packing | None:
     for divisor in DIVISORS:
         classes, numbers = np.divmod(values, divisor)
         starts = [numbers[classes == id_].min() for id_ in np.unique(classes)]
-        # with a small divisor, they may be ids above 255
-        are_counted = min(starts) < SMALL_IDS if divisor >= 1000 else max(starts) <= 1
+        # With a small divisor, they may be ids above 255. Then the smaller ids reach up to them.
+        are_counted = (
+            min(starts) < SMALL_IDS if divisor >= 1000 else max(starts) <= 1 and max(small, default=0) < divisor / 2
+        )
         if classes.min() > 0 and classes.max() <= VOID and are_counted and numbers.max() < min(divisor / 2, 1000):
             num_areas = len({*classes} - {*classes[numbers > 0]})
             are_of_class_0 = small == {*range(1, len(small) + 1)}

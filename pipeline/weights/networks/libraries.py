@@ -7,6 +7,7 @@ import torch
 from safetensors.torch import load_file
 from torch import Tensor
 
+from pipeline.errors import InputError
 from pipeline.weights import path_of
 
 
@@ -28,4 +29,11 @@ def from_transformers(network: Any, config: Any, name: str, device: str) -> Any:
     logging.set_verbosity_error()
     logging.disable_progress_bar()
     state_dict = load_file(path_of(name))
-    return network.from_pretrained(None, config=config, state_dict=state_dict, use_kernels=False).to(device).eval()
+    built, loaded = network.from_pretrained(
+        None, config=config, state_dict=state_dict, use_kernels=False, output_loading_info=True
+    )
+    if missing := loaded["missing_keys"]:  # transformers has filled them at random
+        raise InputError(
+            f"{name} has no weights for {min(missing)}: install the version of transformers in requirements.txt"
+        )
+    return built.to(device).eval()

@@ -1,7 +1,7 @@
 """Crops and scales a map that a user has brought, as the stage `clips` has done with the frames of a clip."""
 
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -11,6 +11,7 @@ import numpy as np
 from pipeline import params, sample_world
 from pipeline.errors import InputError
 from pipeline.io import arrays
+from pipeline.io.images.pixels import resize_channels
 from pipeline.preprocessing.clips.fit import SAME_ASPECT, crop_box, cropped_share, fit_map, fit_smoothly
 from pipeline.preprocessing.clips.given_maps.paired_maps import PairedMaps, pair_with_frames
 from pipeline.preprocessing.clips.given_maps.reading import Values, clip_stuck_pixels
@@ -48,7 +49,8 @@ class GivenMap:
         """
         first = clip.attributes["first_frame"]
         frames = range(first, first + len(clip["rgb"]))
-        size, maps = self._read(frames)
+        sequence = replace(self.sequence, parameters=self.sequence.parameters | clip.attributes.get("aligned", {}))
+        size, maps = replace(self, sequence=sequence)._read(frames)
         crop = self._crop_of(clip)
         picture = Box(*crop["picture"]) if crop["picture"] else Box(0, 0, *size)
         fixed = crop_box(picture.width, picture.height, self.p.crop, self.sequence.name)
@@ -63,7 +65,7 @@ class GivenMap:
                     return fit_smoothly(values, self.p.width, self.p.height, bicubic=bicubic)
                 if len(values) > size[1]:
                     interpolation = cv2.INTER_AREA
-            whole = cv2.resize(values, size, interpolation=interpolation)
+            whole = resize_channels(values, size, interpolation)
             return fit_map(whole, box, self.p.width, self.p.height, self.p.full_size, smooth=smooth)
 
         return map(fit_to_clip, range(len(frames)), map(clip_stuck_pixels, maps) if clip_stuck else maps)

@@ -27,6 +27,9 @@ class SourceSequence:
     """In a trial, the sequence ends after this many frames."""
     listed_as: str = ""
     """The path by which tables of splits and `source.group_by` know it: its video, or its folder of images."""
+    input_files: tuple[str, ...] = ()
+    input_layer: str | None = None
+    """The input of a pair whose offset the stage `clips` must measure, and its layer in EXR files."""
 
     @property
     def is_video(self) -> bool:

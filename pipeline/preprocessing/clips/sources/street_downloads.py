@@ -14,6 +14,7 @@ from PIL import Image
 from pipeline import paths
 from pipeline.errors import InputError, format_names
 from pipeline.io.annotations.label_files import SAMPLE_SIZE, LabelImages
+from pipeline.io.annotations.street_palettes import looks_like_street
 from pipeline.io.palettes import VOID, Palette
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import SequenceParameters, SourceSequence, image_files
@@ -32,7 +33,7 @@ def label_coding(path: str, labels: list[str], palette: Palette, sky: int | None
 def _find_coding(files: Iterable[Path], palette: Palette, sky: int | None) -> dict[str, bool]:
     """Training ids number the learned classes. They show by the id of the road, which fills the lowest third."""
     training_id = {palette.names()[id_]: n for n, id_ in enumerate(palette.learned)}
-    converted, published, used = [], [], set()
+    converted, published, unclear, used = [], [], {}, set()
     for file in files:
         with (
             suppress(OSError, SyntaxError),
@@ -45,8 +46,15 @@ def _find_coding(files: Iterable[Path], palette: Palette, sky: int | None) -> di
                     published.append(file)
                 elif np.bincount(label[2 * len(label) // 3 :].ravel()).argmax() == training_id["road"]:
                     converted.append(file)
+                else:
+                    unclear[file] = label
     if converted and published:
         raise InputError(f"{converted[0]} has training ids, but {published[0]} has not: unpack the labels again")
+    if unclear and not (converted or published or looks_like_street([*unclear.values()], palette)):
+        raise InputError(
+            f"{next(iter(unclear))} shows no street, with the published ids or with training ids: "
+            "unpack the published labels again, or read yours with `vid2vid new --task street --palette FILE`"
+        )
     lacks_sky = sky is not None and VOID in used and (training_id["sky"] if converted else sky) not in used
     return {flag: True for flag, applies in {"training_ids": converted, "void_is_sky": lacks_sky}.items() if applies}
 
