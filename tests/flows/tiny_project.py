@@ -89,7 +89,8 @@ def create(root: Path) -> Project:
     _write_params(root / "params.yaml")
     project = Project(root)
     project.raw(one="1")
-    (root / paths.file_hashes(DATASET)).write_text("edited_code: {}\nversions: {clips: {stage: 2}}\n")
+    versions = {name: {"format": 1, "cache_keys": 2, "stage": 2 if name == "clips" else 1} for name in STAGES}
+    YAML().dump({"edited_code": {}, "versions": versions}, root / paths.file_hashes(DATASET))
     return project
 
 
@@ -100,6 +101,7 @@ def _write_dvc_yaml(path: Path) -> None:
             "do": {
                 "cmd": f"python -m tests.flows.tiny_pipeline {name} --dataset ${{key}}",
                 "deps": dependencies,
+                "params": [{"data/${key}.hashes.yaml": [f"versions.{name}"]}],
                 "outs": ["reports/${key}.quality" if name == "quality_page" else f"data/${{key}}/{name}"],
             },
         }
