@@ -231,13 +231,14 @@ def test_a_corrected_reader_replaces_no_model(monkeypatch):
         run.run("video", stage="train", dry=True)
 
 
-def test_an_update_without_the_footage_keeps_the_results():
-    in_project()
+@pytest.mark.parametrize("stored", [TYPED, VIDEO], ids=str)
+def test_an_update_without_the_footage_keeps_the_results(stored):
+    in_project(stored)
     Path("footage").rename("away")
     update.run()
-    assert not outdated("typed")
+    assert not outdated(stored.name)
     Path("away").rename("footage")
-    assert not outdated("typed")
+    assert not outdated(stored.name)
 
 
 def test_a_clone_gets_the_old_defaults_after_git_has_changed_them(folder, monkeypatch):

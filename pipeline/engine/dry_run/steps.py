@@ -8,7 +8,7 @@ from pathlib import Path
 
 from pipeline import applications, paths
 from pipeline.engine import absent_footage
-from pipeline.engine.cache import file_hashes, stage_outputs
+from pipeline.engine.cache import adopted, file_hashes, stage_outputs
 from pipeline.engine.cache.keys import StageKeys
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.cache.training_keys import keys_for
@@ -159,7 +159,8 @@ class DryRun:
         if not stage_outputs.is_whole(stage, dataset):
             return [causes.LOST]
         locked_values, hashes = locked.get("params", {}), paths.file_hashes(dataset)
-        if (version := last.versions.get("stage", 1)) != stage.version:
+        is_adopted = any(row.key and row.stored_key in last.keys for row in adopted.read(dataset))
+        if (version := last.versions.get("stage", 1)) != stage.version and not (is_adopted and stage.per == "sequence"):
             return [f"its version is {stage.version} (was {version})"]
         recorded = locked_values.get(hashes.as_posix())  # a colleague may have committed other weights
         if (
