@@ -24,15 +24,18 @@ COMPARED_FRAMES = 64
 def aligned(sequence: SourceSequence, root: Path, p: params.Clips) -> SourceSequence:
     """Returns the sequence with the offset of its input, and without the frames that then have no input."""
     given = GivenMap(INPUT, sequence, root, [*sequence.input_files], p, sequence.input_layer)
-    if not (sequence.input_files and "pages" not in sequence.parameters and (offset := time_offset(given))):
+    if not sequence.input_files or "pages" in sequence.parameters:
         return sequence
-    notice(
-        f"{sequence.name}: the input is shifted by {with_unit(abs(offset), 'frame')}, and is aligned with its target"
-    )
-    end = given.paired().num_paired - 1 + min(0, offset)
-    first, last = sequence.parameters.get("frame_range", [0, end])
-    frame_range = [max(first, offset), min(last, end)]
-    return replace(sequence, parameters=sequence.parameters | {"frame_range": frame_range, "offset": offset})
+    with suppress(InputError):  # the stage extra_maps reports an input that does not fit
+        offset, pairs = time_offset(given), given.paired()
+        if offset:
+            notice(f"{sequence.name}: the input is shifted by {with_unit(abs(offset), 'frame')}, and is aligned")
+        if offset or (len(given.files) == 1 and pairs.num_paired < len(pairs.numbers)):
+            end = pairs.num_paired - 1 + min(0, offset)
+            first, last = sequence.parameters.get("frame_range", [0, end])
+            frame_range = [max(first, offset), min(last, end)]
+            return replace(sequence, parameters=sequence.parameters | {"frame_range": frame_range, "offset": offset})
+    return sequence
 
 
 def time_offset(given: GivenMap) -> int:

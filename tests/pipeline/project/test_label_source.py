@@ -13,12 +13,14 @@ from pipeline.__main__ import main
 from pipeline.engine import raw_scan
 from pipeline.errors import InputError
 from pipeline.io import palettes
+from pipeline.io.images import is_lossy
 from pipeline.io.palettes import class_lists
 from pipeline.io.palettes.colours import voc_colour
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import find_sequences, open_sequence
 from pipeline.project import new_from_footage
+from pipeline.project.raw_data.label_values import LabelSurvey, guess_packing
 from pipeline.runtime.progress import notice
 from tests.conftest import REPOSITORY
 
@@ -320,3 +322,45 @@ def test_an_unclear_class_table_is_rejected(tmp_path, text, problem):
     (path := tmp_path / "a.csv").write_text(text.replace("|", "\n"))
     with pytest.raises(InputError, match=problem):
         class_lists.read(path)
+
+
+def write_labelled(raw: Path, write, names=NAMES) -> None:
+    write_frames(raw / "images")
+    (raw / "labels").mkdir()
+    (raw / "class_names.txt").write_text("\n".join(names))
+    for t in range(FRAMES):
+        write(raw / f"labels/frame {t}", truth(t))
+
+
+def test_lossless_webp_is_read_and_lossy_webp_is_refused(raw):
+    write_labelled(raw, lambda path, ids: Image.fromarray(ids).save(f"{path}.webp", lossless=True))
+    assert labels_read(raw) == expected(range(FRAMES))
+    Image.fromarray(truth(0)).save(raw / "lossy.webp")
+    assert is_lossy(raw / "lossy.webp")
+
+
+def test_minus_one_means_no_label(raw):
+    write_labelled(raw, lambda path, ids: Image.fromarray(np.where(ids, ids, np.int32(-1))).save(f"{path}.tif"))
+    new_from_footage.run("mine", raw, "street", quick=True)
+    (sequence,) = find_sequences(load(paths.PARAMS).entry("mine").source, raw_files.names(raw))
+    assert np.array_equal(next(open_sequence(sequence, raw).frames).label, np.where(truth(0), truth(0), 255))
+
+
+@pytest.mark.parametrize(
+    ("write", "message"),
+    [
+        (np.save, "labels in this format cannot be read: save them as PNG"),
+        (lambda path, ids: Image.fromarray(ids).save(f"{path}.pgm"), "labels in this format cannot be read"),
+        (lambda path, ids: Image.fromarray(ids + 1).save(f"{path}.png"), "names 3 classes, .* also have the id 3"),
+    ],
+    ids=["npy", "pgm", "ids from 1"],
+)
+def test_labels_are_never_replaced_or_shifted(raw, write, message):
+    write_labelled(raw, write)
+    with pytest.raises(InputError, match=message):
+        labels_read(raw)
+
+
+def test_300_classes_are_not_taken_for_objects():
+    assert guess_packing(LabelSurvey({(id_,) for id_ in range(300)})) is None
+    assert guess_packing(LabelSurvey({(0,), (3,), (256,), (257,), (512,)})).divisor == 256

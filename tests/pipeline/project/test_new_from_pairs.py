@@ -17,7 +17,7 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.errors import InputError
 from pipeline.io import arrays, manifest, tables, video
-from pipeline.project import check_data
+from pipeline.project import check_data, edit_params
 from tests.conftest import PARAMS_TEXT, change_params
 from tests.support.new_project import splits as used_splits
 from tests.support.pairs import colour, grey, new, run, save, save_splits
@@ -171,7 +171,7 @@ def test_check_finds_an_offset_in_the_chosen_exr_layer(capsys):
     change_params(paths.PARAMS, {"datasets": {"mine": {"source": {"offsets": {"s": 0}}}}})
     capsys.readouterr()
     check_data.run("mine")
-    assert "add {s: 3} to source.offsets" in capsys.readouterr().out
+    assert "set {s: 3} in source.offsets" in capsys.readouterr().out
 
 
 def test_the_chosen_exr_layer_is_the_input_of_training_and_inference():
@@ -321,8 +321,9 @@ def test_side_by_side_images_get_commands_that_split_them(run_ffmpeg_lines):
     assert np.array_equal(cv2.imread("raw/A/test/0005.png")[..., ::-1], 255 - colour(1)[5])
 
 
+@pytest.mark.parametrize("are_late", [False, True], ids=["at new", "added later"])
 @pytest.mark.parametrize("ending", [".mp4", ""])
-def test_each_pair_is_aligned_in_time(ending, capsys, monkeypatch):
+def test_each_pair_is_aligned_in_time(ending, are_late, capsys, monkeypatch):
     monkeypatch.setattr("pipeline.project.pair_checks.SAMPLED", 1)
     offsets = {"a": 8, "b": -2}
     for seed, (name, offset) in enumerate(offsets.items()):
@@ -330,6 +331,9 @@ def test_each_pair_is_aligned_in_time(ending, capsys, monkeypatch):
         save(f"A/{name}{ending}", [255 - frame[..., 0] for frame in long[max(0, offset) :][:40]])
         save(f"B/{name}{ending}", long[max(0, -offset) :][:40])
     assert [*new("--task pairs --quick --resolution source").source.offsets.values()] == [8, -2]
+    if are_late:  # the entry knows nothing of them
+        with edit_params.editing() as content:
+            content["datasets"]["mine"]["source"].update(offsets={}, last_frames={})
     assert check_data.run("mine") == 0
     assert "warning" not in "".join(capsys.readouterr())
     run("extra_maps")

@@ -167,3 +167,9 @@ def test_only_originals_of_faceforensics_are_used_and_each_once():
     kept = ["original/000.mp4", "x/c23/videos/000.mp4", "x/c40/videos/001.mp4", "FaceSwap/me.mp4", "raw/a.mp4", "a.mp4"]
     others = ["Deepfakes/000_001.mp4", "DeepFakeDetection/c23/01_02__talking__AB.mp4", "x/c40/videos/000.mp4"]
     assert sorted(originals([*others, *kept])) == sorted(kept)
+
+
+def test_shifted_training_ids_are_refused():
+    write_still("ulm", [(id_ + 1) % 256 for id_ in TRAINING_IDS])
+    with pytest.raises(InputError, match="shows no street, with the published ids or with training ids"):
+        classes(STILLS)
