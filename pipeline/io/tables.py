@@ -36,13 +36,16 @@ def read(path: Path, *layouts: Collection[str]) -> list[dict[str, str]]:
                 names = {cell.casefold() for cell in cells}
                 if layout := next((layout for layout in layouts if names.issuperset(map(str.casefold, layout))), None):
                     return _as_rows(path, [*readings(text, strict=True)[delimiter]][number:], layout)
-    needed = ", or ".join(" and ".join(layout) for layout in layouts)
+    needed = ", or ".join(" and ".join(layout) for layout in layouts[:3])
     raise InputError(f"{path}: is not a table with the columns {needed}")
 
 
 def read_json(path: Path) -> Any:
     """Returns the content of a .json file, or the list of the lines of a .jsonl file."""
-    text = read_text(path)
+    return parse_json(read_text(path), path)
+
+
+def parse_json(text: str, path: Path) -> Any:
     if path.suffix.lower() == ".jsonl":
         return [json.loads(line) for line in text.split("\n") if line.strip()]
     return json.loads(text)
@@ -59,6 +62,11 @@ def readings(text: str, *, strict: bool = False) -> dict[str, Iterator[list[str]
             yield [unescape_formula(cell.strip()) for cell in row]
 
     return {delimiter: filter(any, rows(delimiter)) for delimiter in DELIMITERS}
+
+
+def cells(text: str) -> list[list[str]]:
+    """Returns the rows of a table whose columns are unknown, by the delimiter that divides most of them."""
+    return max((list(rows) for rows in readings(text).values()), key=lambda rows: sum(len(row) > 1 for row in rows))
 
 
 def _as_rows(path: Path, lines: list[list[str]], layout: Collection[str]) -> list[dict[str, str]]:
@@ -90,3 +98,9 @@ def as_one_line(text: str) -> str:
 def normalize_name(name: str) -> str:
     """Returns the same text for names of a file that look alike. Macs store accents as characters of their own."""
     return unicodedata.normalize("NFC", name.strip()).replace("\\", "/")
+
+
+def loose_name(name: str) -> str:
+    """Returns the same text for a name as a spreadsheet or a person may change it: 0001 and 1, or Ann and ann."""
+    plain = as_one_line(normalize_name(name)).removeprefix("./").removesuffix("/").casefold()
+    return re.sub(r"^0+(?=\d+$)", "", plain)

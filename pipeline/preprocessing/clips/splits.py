@@ -7,6 +7,7 @@ from pipeline import params, paths
 from pipeline.errors import InputError, format_names
 from pipeline.io import folders, tables
 from pipeline.io.patterns import normalize
+from pipeline.io.video.files import VIDEOS
 from pipeline.preprocessing.clips import groups
 from pipeline.preprocessing.clips.published_splits import HELD_OUT, most_held_out, splits_of_sequences
 from pipeline.preprocessing.clips.sources.sequence_parameters import TestFrames
@@ -18,6 +19,9 @@ TRAIN_ONLY = "train_only"
 """In `source.sequences`, this split ignores `source.test_frames`, which `train` follows."""
 SPLITS: dict[str, TestFrames | None] = {"train": 0, "test": "all", "none": None, TRAIN_ONLY: 0}
 """Value in the table -> test frames. Sequences with None are not used."""
+NAME_TITLES = "sequence", "video", "file", "filename", "folder", "path", "name"
+LAYOUTS = [(name, split) for split in ("split", "subset", "set") for name in NAME_TITLES]
+"""The titles that the two columns of a table may have."""
 
 
 def at_end(source: Source | params.Paired, *, has_tests: bool = False) -> TestFrames:
@@ -43,19 +47,42 @@ def test_frames(
         held_out = _in_test_groups(source, default) | {name for name in listed if listed[name] == "all"}
         if held_out and source.test_frames is None:
             listed = {name: 0 if frames == "end" else frames for name, frames in listed.items()}
+        _check_groups(source, listed)
         return {name: "all" if name in held_out else frames for name, frames in listed.items()}
     path = paths.raw(source.path) / source.splits
     split_of = _read_split_table(path, default)
+    _refuse_rows(path, [name for name in split_of if name not in default], source)
     if missing := [sequence for sequence in default if sequence not in split_of]:
+        raise InputError(f"{path}: has no row for {format_names(missing)}: add one with the split train, test or none")
+    used = {sequence: frames for sequence in default if (frames := SPLITS[split_of[sequence]]) is not None}
+    _check_groups(source, used)
+    return used
+
+
+def _refuse_rows(table: Path, unknown: list[str], source: Source) -> None:
+    if unknown:
         raise InputError(
-            f"{path}: has no row for {', '.join(missing[:10])}: add one with the split train, test or none"
+            f"{table}: there is no {format_names(unknown)} in {source.path}: correct or delete each such row; "
+            "if a spreadsheet has changed the names, import their column as text"
         )
-    if unknown := [sequence for sequence in split_of if sequence not in default]:
+
+
+def _check_groups(source: Source, sequences: Collection[str]) -> None:
+    """Raises InputError for a sequence whose group is unclear, because it may show a test group."""
+    if not (pattern := source.group_by):
+        return
+    if others := [path for path in sequences if path and not groups.follows(path, pattern)]:
         raise InputError(
-            f"{path}: there is no {unknown[0]} in {source.path}; there are {', '.join([*default][:10]) or 'none'}"
+            f"source.group_by '{pattern}' does not match {format_names(others)} in {source.path}, "
+            "so the group is unknown: rename or move each, or change the pattern"
         )
-    chosen = {sequence: SPLITS[split_of[sequence]] for sequence in default}
-    return {sequence: frames for sequence, frames in chosen.items() if frames is not None}
+    tested = {tables.loose_name(name): name for name in source.test_groups}
+    for group, members in groups.by_group(sequences, pattern).items():
+        if (similar := tested.get(tables.loose_name(group))) and group not in map(normalize, source.test_groups):
+            raise InputError(
+                f"{members[0]} in {source.path} has the group {group}, which looks like the test group {similar}: "
+                f"rename it, or add {group} to source.test_groups"
+            )
 
 
 def unknown_groups(source: params.Frames | params.VideoFiles, sequences: Collection[str]) -> str:
@@ -83,8 +110,13 @@ def _as_listed(
     """Returns the test frames as `source.sequences` says. A sequence without a row follows its published split."""
     table = paths.raw(source.sequences) if source.sequences else None
     split_of = _read_split_table(table, default, "sequences") if table else {}
-    if not default.keys() <= split_of.keys():
-        rows = tables.read(table, ("sequence", "split")) if table else []
+    is_complete = default.keys() <= split_of.keys()
+    if table and default:
+        # The row of deleted footage is harmless, unless it was for testing, or may mean a sequence without a row.
+        unknown = split_of.keys() - default.keys() - set(files)
+        _refuse_rows(table, sorted(name for name in unknown if split_of[name] == "test" or not is_complete), source)
+    if not is_complete:
+        rows = _read_rows(table) if table else []
         # Older KAIST datasets keep their split.
         kaist_sets = source.test_frames is None or any(row.get("published") for row in rows)
         published = splits_of_sequences(folders.root(paths.raw(source.path)), files, own_files, kaist_sets=kaist_sets)
@@ -109,15 +141,31 @@ def _read_split_table(path: Path, sequences: Collection[str], setting: str = "sp
         raise InputError(
             f"source.{setting}: there is no {path}; it must be a table with the columns sequence and split"
         )
-    known = {tables.normalize_name(sequence): sequence for sequence in sequences}
-    known |= {sequence: sequence for sequence in sequences}
+    known: dict[str, list[str]] = {}
+    for sequence in sequences:
+        known.setdefault(_loose_path(sequence), []).append(sequence)
     split_of: dict[str, str] = {}
-    for row in tables.read(path, ("sequence", "split")):
+    for row in _read_rows(path):
         name, split = row["sequence"], row["split"].lower()
-        sequence = known.get(name, known.get(tables.normalize_name(name), name))
+        similar = known.get(_loose_path(name), [name])
+        equal = [sequence for sequence in similar if tables.normalize_name(sequence) == tables.normalize_name(name)]
+        sequence, *others = [name] if name in similar else equal or similar
+        if others:
+            raise InputError(f"{path}: {name} may mean {sequence} or {others[0]}: write the whole name")
         if split not in SPLITS:
             raise InputError(f"{path}: the split of {name} is {row['split']!r}, it must be one of {', '.join(SPLITS)}")
         if sequence in split_of:
-            raise InputError(f"{path}: {name} has two rows")
+            raise InputError(f"{path}: {name or 'the empty name'} has two rows: delete one")
         split_of[sequence] = split
     return split_of
+
+
+def _read_rows(path: Path) -> list[dict[str, str]]:
+    """Returns the rows, with the columns sequence and split under these titles."""
+    rows = tables.read(path, *LAYOUTS)
+    name, split = next(layout for layout in LAYOUTS if not rows or rows[0].keys() >= set(layout))
+    return [row | {"sequence": row[name], "split": row[split]} for row in rows]
+
+
+def _loose_path(path: str) -> str:
+    return tables.loose_name(path.rpartition(".")[0] if path.lower().endswith(VIDEOS) else path)

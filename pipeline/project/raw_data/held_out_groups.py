@@ -9,7 +9,6 @@ from pipeline.errors import InputError, format_names
 from pipeline.preprocessing.clips import groups
 from pipeline.project.clip_length import CLIP_FRAMES
 from pipeline.project.scored_footage import MAX_SHARE
-from pipeline.runtime.progress import notice
 
 FEWEST_GROUPS = 4
 """From this many on, a group is held out. With fewer, it is too large a loss for training."""
@@ -77,7 +76,9 @@ def _check_pattern(pattern: str, members: Mapping[str, list[str]]) -> None:
     if others == paths:
         raise InputError(f"--group-by {pattern} matches none of {format_names(paths, 3)}: it must match their start")
     if others:
-        notice(f"warning: --group-by {pattern} does not match {format_names(others)}: each is a group of its own")
+        raise InputError(
+            f"--group-by {pattern} does not match {format_names(others)}: rename or move each, or change the pattern"
+        )
     if len(members) < 2:
         raise InputError(f"--group-by {pattern} gives only the group {next(iter(members))}, but a split needs two")
 

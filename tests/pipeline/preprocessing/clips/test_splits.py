@@ -47,10 +47,58 @@ def test_names_match_files_that_are_spelled_differently(tmp_path):
         ("sequence,split\na,train\na,test\nb,test\n", "splits.csv: a has two rows"),
         ("sequence,split\na,train\nb,test\nc,train\n", "splits.csv: there is no c in"),
         ("sequence,split\nb,test\n", "splits.csv: has no row for a: add one with the split train, test or none"),
-        ("name,split\na,train\n", "splits.csv: is not a table with the columns sequence and split"),
+        ("what,split\na,train\n", "splits.csv: is not a table with the columns sequence and split"),
         (None, "source.splits: there is no .*splits.csv"),
     ],
 )
 def test_invalid_table_raises(tmp_path, table, problem):
     with pytest.raises(InputError, match=problem):
         splits.test_frames(source(tmp_path, table), {"a": 0, "b": 0})
+
+
+FOLDERS = ["0000", "0001", "0002"]
+
+
+def with_own_table(folder: Path, table: str | None = None, **settings) -> params.Videos:
+    return source(folder, table).model_copy(
+        update={"splits": None, "sequences": table and str(folder / "splits.csv"), **settings}
+    )
+
+
+@pytest.mark.parametrize("make", [source, with_own_table])
+@pytest.mark.parametrize("header", ["sequence;split", "sep=;\r\nOur videos;\r\n;\r\nFolder;Subset"])
+def test_a_spreadsheet_drops_leading_zeros(tmp_path, make, header):
+    table = f"{header}\r\n0;train\r\n1;test\r\n2;none\r\n"
+    assert splits.test_frames(make(tmp_path, table), dict.fromkeys(FOLDERS, 0)) == {"0000": 0, "0001": "all"}
+
+
+@pytest.mark.parametrize(
+    ("rows", "names", "problem"),
+    [
+        ("1,test", ["01", "001"], "1 may mean 01 or 001"),
+        ("a,test", ["a.mp4", "a.mov"], "a may mean a.mp4 or a.mov"),
+        ("05-Jan,none\nb,train", ["2024-01-05", "b"], "there is no 05-Jan in .* import their column as text"),
+        ("a,train\nb,train\nbb,test", ["a", "b"], "there is no bb in"),
+    ],
+)
+def test_a_row_that_is_not_understood_stops_the_run(tmp_path, rows, names, problem):
+    with pytest.raises(InputError, match=problem):
+        splits.test_frames(with_own_table(tmp_path, f"sequence,split\n{rows}"), dict.fromkeys(names, 0))
+
+
+@pytest.mark.parametrize("names", [["01", "1"], ["01", "1", "deleted", "added"]])
+def test_footage_may_be_deleted_or_added(tmp_path, names):
+    own = with_own_table(tmp_path, "sequence,split\n01,test\n1,train\ndeleted,train")
+    assert splits.test_frames(own, dict.fromkeys(names, 0)) == dict.fromkeys(names, 0) | {"01": "all"}
+
+
+@pytest.mark.parametrize(
+    ("added", "problem"),
+    [("ann-3.mp4", "does not match ann-3.mp4"), ("Ann_3.mp4", "group Ann, which looks like the test group ann")],
+)
+def test_a_misnamed_video_of_the_test_group_is_not_trained_on(tmp_path, added, problem):
+    grouped = with_own_table(tmp_path, group_by="{group}_*", test_groups=["ann"])
+    videos = {"ann_1.mp4": 0, "bob_1.mp4": 0}
+    assert splits.test_frames(grouped, videos) == videos | {"ann_1.mp4": "all"}
+    with pytest.raises(InputError, match=problem):
+        splits.test_frames(grouped, videos | {added: 0})
