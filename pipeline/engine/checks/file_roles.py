@@ -32,7 +32,7 @@ UNUSED = "not used"
 MOST_LINES = {FOOTAGE: 5, UNUSED: 6}
 """Other roles have up to three lines."""
 
-TABLES = (*LISTS, ".tsv", ".parquet", ".xlsx", ".xls", ".ods", ".list", ".seqmap")
+TABLES = (*LISTS, ".parquet", ".list", ".seqmap")
 PROSE = re.compile(r"readme|licen[cs]e|copying|changelog", re.IGNORECASE)
 SPLIT = re.compile(r"(?<![a-z])(split|fold|subset|partition)s?(?![a-z])", re.IGNORECASE)
 OPENED = 100

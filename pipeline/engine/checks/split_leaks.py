@@ -1,6 +1,7 @@
 """Finds what makes test scores too good: training on a published test split, and a person in both splits."""
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -24,10 +25,12 @@ def warnings(
     sequences = duplicated.used
     root = raw_files.root(params.raw_path(source) or Path())
     files_by_sequence = {sequence.name: sequence.all_files for sequence in sequences}
-    published = published_splits.splits_of_sequences(root, [*hashes], files_by_sequence)
+    published: dict[str, str] = {}
+    with suppress(InputError):  # a list that the split depends on has stopped the search for sequences
+        published = published_splits.splits_of_sequences(root, [*hashes], files_by_sequence)
     trained_on = [sequence.name for sequence in sequences if sequence.parameters["test_frames"] != "all"]
     for split in published_splits.HELD_OUT:
-        if names := [name for name in trained_on if published[name] == split]:
+        if names := [name for name in trained_on if published.get(name) == split]:
             yield (
                 f"warning: {dataset} trains on {format_names(names)} of the published split {split}, "
                 "so its scores cannot be compared with "

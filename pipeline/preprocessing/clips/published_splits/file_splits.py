@@ -2,10 +2,13 @@
 
 import re
 from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
 
+from pipeline.errors import InputError
 from pipeline.preprocessing.clips.published_splits import lists
+from pipeline.preprocessing.clips.published_splits.columns import NAME_COLUMN, SPLIT_FILE, UNCLEAR, Column
 from pipeline.preprocessing.clips.published_splits.names import (
     HELD_OUT,
     WORD,
@@ -18,6 +21,21 @@ from pipeline.runtime.progress import notice
 
 KAIST_SET = re.compile(r"(?:^|/)set(?:(?P<train>0[0-5])|(?P<test>0[6-9]|1[01]))/V\d{3}/(?:visible|lwir)/")
 """From data/README.md of github.com/SoonminHwang/rgbt-ped-detection."""
+HEADING = re.compile(rf"#.*|sep=.?|{NAME_COLUMN.pattern}", re.IGNORECASE)
+"""A line of a list that is not meant to name footage."""
+
+
+@dataclass
+class _Listed:
+    """What the lists say about some files."""
+
+    splits: dict[str, str] = field(default_factory=dict)
+    used: set[str] = field(default_factory=set)
+    """The lists that give a split."""
+    unclear: dict[str, tuple[str, str]] = field(default_factory=dict)
+    """File -> the list and the entry whose split is not understood."""
+    missing: list[tuple[str, str]] = field(default_factory=list)
+    """Each list and entry that is held out, but names no file."""
 
 
 def splits_of_sequences(
@@ -38,24 +56,34 @@ def splits_of_files(root: Path, files: Sequence[str], wanted: Sequence[str]) -> 
     """Returns the split of each of the `wanted` files."""
     folder_splits = _splits_of_folders({file.rpartition("/")[0] for file in (*files, *wanted)})
     in_folders = {file: folder_splits[file.rpartition("/")[0]] for file in wanted}
-    all_lists = dict(lists.read_all(root, files))
-    listed = _splits_from_lists(all_lists, in_folders)[0] if all_lists else {}
-    splits = in_folders | {file: most_held_out([split, in_folders[file]]) for file, split in listed.items()}
-    if {*splits.values()}.isdisjoint(HELD_OUT):
-        with_held_out = [
-            name for name, columns in all_lists.items() if any(split in HELD_OUT for split, _ in columns[0])
-        ]
-        if with_held_out:
-            notice(
-                f"warning: {root / with_held_out[0]} names none of the footage, so its split is not used: "
-                "list a video or folder on each line"
-            )
+    if not (all_lists := dict(lists.read_all(root, files))):
+        return in_folders
+    listed = _splits_from_lists(all_lists, in_folders)
+    splits = in_folders | {file: most_held_out([split, in_folders[file]]) for file, split in listed.splits.items()}
+    if unclear := [place for file, place in listed.unclear.items() if not splits[file]]:
+        name, entry = min(unclear)
+        raise InputError(
+            f"{root / name}: the split of {entry} is unclear: write train, val or test in a column named split, "
+            "or move this file out of the folder if it is no split"
+        )
+    if listed.missing and not all(splits.values()) and not has_train_and_other(filter(None, splits.values())):
+        _refuse_missing(root, all_lists, [*files, *wanted])  # the footage without a split would be trained on
     return splits
+
+
+def _refuse_missing(root: Path, all_lists: dict[str, list[Column]], files: Sequence[str]) -> None:
+    """Raises InputError if a list holds out something that is not among the files."""
+    for name, entry in sorted(_splits_from_lists(all_lists, dict.fromkeys(files, "")).missing):
+        if entry:
+            raise InputError(f"{root / name}: there is no {entry} to hold out in {root}: correct or delete this entry")
+        raise InputError(
+            f"{root / name}: cannot be read as a split: save it as CSV UTF-8, or move it out of the folder"
+        )
 
 
 def used_lists(root: Path, files: Sequence[str], wanted: Sequence[str]) -> set[str]:
     """Returns the lists that give a split to any of the `wanted` files."""
-    return _splits_from_lists(dict(lists.read_all(root, files)), dict.fromkeys(wanted, ""))[1]
+    return _splits_from_lists(dict(lists.read_all(root, files)), dict.fromkeys(wanted, "")).used
 
 
 def _splits_of_folders(folders: Collection[str]) -> dict[str, str]:
@@ -79,34 +107,45 @@ def _splits_of_folders(folders: Collection[str]) -> dict[str, str]:
 
 
 def _splits_from_lists(
-    all_lists: dict[str, list[lists.Column]], in_folders: dict[str, str], *, skip_folder: bool = False
-) -> tuple[dict[str, str], set[str]]:
-    """Returns the split of the files that lists name, and the lists that are used.
-
-    Of folds that contradict each other, the first counts.
-    """
-    used = set()
+    all_lists: dict[str, list[Column]], in_folders: dict[str, str], *, skip_folder: bool = False
+) -> _Listed:
+    """Looks up the entries of all lists. Of folds that contradict each other, the first counts."""
+    listed = _Listed()
     entries = {entry for columns in all_lists.values() for column in columns for _, entry in column}
     index = PathIndex(in_folders, entries, skip_folder=skip_folder)
     folds: dict[str, dict[str, str]] = {}  # by the path of their lists, with a star for the split
     for name, columns in all_lists.items():
         fold = folds.setdefault(WORD.sub("*", name), {})
-        named = [
-            [(split, paths) for split, entry in column if (paths := index.find(entry, name))] for column in columns
-        ]
-        for split, paths in max(named, key=len):
-            used.add(name)
+        rows = _names_column(name, columns, index)
+        for split, entry, paths in rows:
             for file in (file for path in paths for file in index.files[path]):
+                if split == UNCLEAR:
+                    listed.unclear[file] = name, entry
+                    continue
+                listed.used.add(name)
                 if len(paths) == 1 or not in_folders[file]:  # train/0002 and test/0002 are different sequences
                     fold[file] = most_held_out([split, fold.get(file, "")])
-    if all_lists and not (used or skip_folder):
+        stem = Path(name).stem
+        if name in listed.used or splits_of_names([stem]) or SPLIT_FILE.search(stem):  # others may be logs or settings
+            missing = (entry for split, entry, paths in rows if split in HELD_OUT and not paths)
+            listed.missing += [(name, entry) for entry in missing if not HEADING.fullmatch(entry)]
+    if all_lists and not (listed.used or listed.unclear or skip_folder):
         return _splits_from_lists(all_lists, in_folders, skip_folder=True)
-    splits: dict[str, str] = {}
+    splits = listed.splits
     for name, fold in sorted(folds.items()):
         is_whole = has_train_and_other(fold.values())
         if is_whole and any(split == "train" and splits.get(file) in HELD_OUT for file, split in fold.items()):
             notice(f"The lists {name} are not used, because they contradict an earlier fold.")
-            used -= {list_file for list_file in used if WORD.sub("*", list_file) == name}
+            listed.used -= {list_file for list_file in listed.used if WORD.sub("*", list_file) == name}
         else:
             splits |= {file: most_held_out([split, splits.get(file, "")]) for file, split in fold.items()}
-    return splits, used
+    return listed
+
+
+def _names_column(name: str, columns: list[Column], index: PathIndex) -> list[tuple[str, str, list[PathSegments]]]:
+    """Returns the split, text and paths of each entry in the column that names most files.
+
+    Exact names count twice, because a column of row numbers also matches 0001, 0002 and so on.
+    """
+    found = [[(split, entry, index.find(entry, name)) for split, entry in column] for column in columns]
+    return max(found, key=lambda rows: sum(2 - index.is_respelled(entry) for _, entry, paths in rows if paths))

@@ -11,7 +11,7 @@ FILLER = (
     r"labels?|annot\w*|masks?|gt|rgb|challenge|dev"
 )
 WORD = re.compile(
-    rf"(?<![a-z])(?:(?P<train>train(?:ing)?)|(?P<val>val(?:id|idation)?|eval(?:uation)?)|(?P<test>test(?:ing)?))(?=$|[^a-z]|{FILLER})",
+    rf"(?<![a-z])(?:(?P<train>train(?:ing)?)|(?P<val>val(?:id|idate|idation)?|eval(?:uation)?)|(?P<test>test(?:ing)?))(?=$|[^a-z]|{FILLER})",
     re.IGNORECASE,
 )
 ONLY_FILLERS = re.compile(rf"(?:{FILLER}|instances|20\d\d|[\W_])*", re.IGNORECASE)

@@ -1,6 +1,6 @@
 """Finds the raw files that a line of a list such as val.txt means."""
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection
 
 from pipeline.io import tables
 from pipeline.io.images.files import IMAGES
@@ -15,9 +15,11 @@ PathSegments = tuple[str, ...]
 class PathIndex:
     """Finds the files and folders that the entries of lists name."""
 
-    def __init__(self, files: Iterable[str], entries: Collection[str], *, skip_folder: bool = False) -> None:
+    def __init__(self, files: Collection[str], entries: Collection[str], *, skip_folder: bool = False) -> None:
         """Indexes files by path. `skip_folder` drops the last folder: KAIST lists V000/visible/I1.jpg as V000/I1."""
         last_segments = {segment for entry in entries for form in _possible_paths(entry) for segment in form[-1:]}
+        self._respelled = _respell(last_segments, files)
+        last_segments.update(self._respelled.values())
         self.files: dict[PathSegments, list[str]] = {}
         """Path -> the files in it."""
         for file in files:
@@ -39,7 +41,9 @@ class PathIndex:
         If there are none, drops its first folders, which may be from another machine.
         """
         folder = _split_path(list_file)[:-1]
-        for segments in _possible_paths(entry):
+        forms = [form for form in _possible_paths(entry) if form]
+        forms += [(*form[:-1], self._respelled[form[-1]]) for form in forms if form[-1] in self._respelled]
+        for segments in forms:
             if segments in self._by_ending:
                 return self._prefer_sequences(self._by_ending[segments])
             moved = (
@@ -50,6 +54,9 @@ class PathIndex:
             if self._may_be_moved and (path := next((path for path in moved if path in self.files), None)):
                 return [path]
         return []
+
+    def is_respelled(self, entry: str) -> bool:
+        return any(form[-1] in self._respelled for form in _possible_paths(entry) if form)
 
     def _prefer_sequences(self, paths: list[PathSegments]) -> list[PathSegments]:
         """Returns the sequences among these paths, if there are any: 0001 may name a folder and many frames.
@@ -62,6 +69,16 @@ class PathIndex:
         if sequences:
             return sequences
         return paths if len(paths) <= 2 else []
+
+
+def _respell(names: Collection[str], files: Collection[str]) -> dict[str, str]:
+    """Returns the video or folder that each name means with other zeros or capitals, if there is only one."""
+    sequences = {file if file.lower().endswith(VIDEOS) else file.rpartition("/")[0] for file in files}
+    spellings: dict[str, set[str]] = {}
+    for segment in (segment for sequence in sequences for segment in _split_path(sequence)):
+        spellings.setdefault(tables.loose_name(segment), set()).add(segment)
+    similar = {name: spellings.get(tables.loose_name(name), set()) for name in names}
+    return {name: min(found) for name, found in similar.items() if len(found) == 1 and name not in found}
 
 
 def _possible_paths(entry: str) -> list[PathSegments]:

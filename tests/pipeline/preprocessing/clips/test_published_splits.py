@@ -39,10 +39,10 @@ def test_lists(tmp_path, name, text, encoding):
     assert [*splits_of_files(tmp_path, [name, *videos], videos).values()] == ["", "val"]
 
 
-@pytest.mark.parametrize("name", ["val.txt", "videos.csv", "splits.json", "run_test_split1.txt"])
+@pytest.mark.parametrize("name", ["val.txt", "videos.csv", "sets.txt", "splits.json", "run_test_split1.txt"])
 def test_a_list_in_another_encoding_is_refused_but_an_absent_one_is_not(tmp_path, name):
     assert splits_of_files(tmp_path, [name, "a.mp4"], ["a.mp4"]) == {"a.mp4": ""}
-    (tmp_path / name).write_text("Straße.mp4", encoding="cp1252")
+    (tmp_path / name).write_text("Straße.mp4,test", encoding="cp1252")
     with pytest.raises(InputError, match=f"{name}: .* save it as UTF-8"):
         splits_of_files(tmp_path, [name, "a.mp4"], ["a.mp4"])
 
@@ -75,7 +75,81 @@ def test_the_first_fold_counts(tmp_path):
     assert splits_of_files(tmp_path, [*lists], ["a.avi", "b.avi"]) == {"a.avi": "test", "b.avi": "train"}
 
 
-def test_a_list_of_missing_sequences_names_no_others(tmp_path, capsys):
+def test_a_list_of_missing_sequences_names_no_others(tmp_path):
     (tmp_path / "test.txt").write_text("c/rgb/0.png")
-    assert splits_of_files(tmp_path, ["test.txt"], ["a/rgb/0.png"]) == {"a/rgb/0.png": ""}
-    assert "test.txt names none of the footage" in capsys.readouterr().err
+    with pytest.raises(InputError, match="test.txt: there is no c/rgb/0.png to hold out"):
+        splits_of_files(tmp_path, ["test.txt"], ["a/rgb/0.png"])
+
+
+VIDEOS = ["0001.mp4", "0002.mp4", "café 3.mp4"]
+ROWS = "0001.mp4;train\r\n0002.mp4;train\r\ncafé 3.mp4;test\r\n"
+
+
+def splits_by(folder, name, text, encoding="utf-8"):
+    (folder / name).write_bytes(text.encode(encoding))
+    return [*splits_of_files(folder, [name, *VIDEOS], VIDEOS).values()]
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("a.csv", ROWS),
+        ("a.csv", f"Official split v2\nvideo;split\n{ROWS}"),
+        ("a.csv", f"Our videos;\r\n;\r\nvideo;split\r\n{ROWS}"),
+        ("a.csv", f"Exported;2024\nAufnahme;Zweck\n{ROWS}"),
+        ("a.csv", f"sep=;\r\nvideo;subset\r\n{ROWS}"),
+        ("a.csv", "split,video\ntrain,1\nTrain,2\ntest,Café 3\n"),
+        ("splits.txt", f"video;split\n{ROWS}".replace(";", "\t")),
+        ("a.tsv", ROWS.replace(";", "\t")),
+        ("sets.txt", ROWS.replace(";", " ")),
+        ("splits.json", '{"0001": "train", "0002": "train", "café 3": "test"}'),
+    ],
+)
+def test_a_table_gives_the_same_split_in_any_usual_form(tmp_path, name, text):
+    assert splits_by(tmp_path, name, text) == ["train", "train", "test"]
+
+
+def test_row_numbers_are_not_taken_for_names(tmp_path):
+    assert splits_by(tmp_path, "a.csv", "no,video,split\n1,0002,test\n2,0001,train") == ["train", "test", ""]
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "problem"),
+    [
+        ("a.csv", f"video;split\n{ROWS}".replace("test", "holdout"), "the split of café 3.mp4 is unclear"),
+        ("a.csv", ROWS.replace("2.mp4;train", "2.mp4;"), "the split of 0002.mp4 is unclear"),
+        ("a.csv", "video,is_test\n0001.mp4,0\n0002.mp4,1", "the split of 0001.mp4 is unclear"),
+        ("a.csv", "train,test\n0001.mp4,0002.mp4\ncafé 3.mp4,", "is unclear"),
+        ("splits.csv", "0001.mp4,A\n0002.mp4,B", "the split of 0001.mp4 is unclear"),
+        ("a.csv", ROWS.replace("é", "Ã©"), "there is no cafÃ© 3.mp4 to hold out"),
+        ("test.txt", "# for testing\n0001.mp4\ncafe3.mp4", "there is no cafe3.mp4 to hold out"),
+        ("splits.json", '{"train": [', "cannot be read as a split"),
+        ("splits.xlsx", "PK\0", "cannot be read as a split: save it as CSV UTF-8"),
+    ],
+)
+def test_a_split_that_is_not_understood_stops_the_run(tmp_path, name, text, problem):
+    with pytest.raises(InputError, match=f"{name}: .*{problem}"):
+        splits_by(tmp_path, name, text)
+
+
+@pytest.mark.parametrize("encoding", ["cp1252", "utf-16"])
+def test_another_encoding_matters_only_in_a_split(tmp_path, encoding):
+    with pytest.raises(InputError, match="a.csv: .* save it as UTF-8"):
+        splits_by(tmp_path, "a.csv", f"video;subset\r\n{ROWS}", encoding)
+    assert splits_by(tmp_path, "flight.csv", "time,yaw(°),mode\r\n1,91,test\r\n2,92,test\r\n", encoding) == [""] * 3
+
+
+@pytest.mark.parametrize(
+    ("name", "text"),
+    [
+        ("losses.csv", "epoch,split,loss\n1,train,0.5\n1,val,0.6"),
+        ("classes.csv", "video,label\n0001.mp4,train\n0002.mp4,car"),
+        ("config.yaml", "train: {steps: 10}\ntest: {steps: 1}"),
+    ],
+)
+def test_a_file_that_names_no_split_blocks_nothing(tmp_path, name, text):
+    assert splits_by(tmp_path, name, text) == [""] * 3
+
+
+def test_a_part_of_a_download_keeps_its_split(tmp_path):
+    assert splits_by(tmp_path, "a.csv", f"{ROWS}absent.mp4;test\nother.mp4;?") == ["train", "train", "test"]
