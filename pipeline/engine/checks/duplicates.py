@@ -1,4 +1,4 @@
-"""Finds sequences whose files have the same hashes. Only one of them is used."""
+"""Finds sequences whose files have the same hashes, and rescaled copies of test videos. Only one of them is used."""
 
 import hashlib
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from pipeline import params, paths
+from pipeline.engine.checks import rescaled_copies
 from pipeline.errors import InputError, format_names
 from pipeline.io import manifest, video_tables
 from pipeline.preprocessing.clips import raw_files
@@ -37,11 +38,13 @@ def find(
 ) -> Duplicates:
     """Finds the copies among the sequences. They stay if nothing else is for training.
 
-    `hashes`: the sha256 of each raw file. With None, it reads those files that have the size of another.
+    `hashes`: the sha256 of each raw file. With None, it reads those files that have the size of another,
+    and does not look for rescaled copies.
     """
     if not isinstance(source, params.Frames | params.VideoFiles):  # the others have a fixed layout
         return Duplicates([*sequences], {})
     root = raw_files.root(paths.raw(source.path))
+    compares_frames = hashes is not None and isinstance(source, params.VideoFiles)
     if hashes is None:
         hashes = _hashes_of_equal_sizes(sequences, root, raw_files.names(paths.raw(source.path)))
     hashed = [
@@ -55,6 +58,8 @@ def find(
         for group in groups:
             best = max(group, key=priority)
             originals |= {sequence.name: best.name for sequence in group if sequence is not best}
+    if compares_frames:
+        originals |= rescaled_copies.find([sequence for sequence in hashed if sequence.name not in originals], root)
     used = [sequence for sequence in sequences if sequence.name not in originals]
     if all(sequence.parameters["test_frames"] == "all" for sequence in used):  # the test is then on training footage
         return Duplicates([*sequences], {})

@@ -17,9 +17,11 @@ from pipeline.io import captions, manifest, video, video_tables
 from pipeline.params.file import load
 from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.project import check_data, new_from_footage
+from pipeline.project.choices import Choices
 from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params
 from tests.support.raw_videos import write_video
+from tests.support.video_frames import pan
 
 CLIPS = paths.stage("mine", "clips")
 PANDA = {"video": "a.mp4", "timestamp": [["0:00:00.0", "0:00:01.0"], ["0:00:01.0", "0:00:02.0"]], "caption": ["x", "y"]}
@@ -160,3 +162,26 @@ def test_a_trial_finds_folders_of_the_same_images_without_a_scan(raw):
     sequences = find_sequences(source, sorted(file.relative_to(raw).as_posix() for file in raw.glob("*/*")))
     found = duplicates.find("mine", source, sequences, None)
     assert [sequence.name for sequence in found.used] == ["a", "c"] and found.originals == {"b": "a"}
+
+
+@pytest.mark.slow
+def test_the_sub_stream_of_a_test_video_is_left_out_also_if_it_is_added_later(raw):
+    def record(name, *, upwards=False, size=(128, 72), step=1):
+        """The camera is fixed, and a square moves."""
+        frames = np.repeat(cv2.resize(pan(1, 0)[0], (128, 72))[None], 30, axis=0)
+        for t, frame in enumerate(frames):
+            x, y = (60, 56 - t) if upwards else (3 * t, 30)
+            frame[y : y + 14, x : x + 14] = 255
+        scaled = [cv2.resize(frame, size, interpolation=cv2.INTER_AREA) for frame in frames[::step]]
+        video.write_mp4(raw / f"{name}.mp4", scaled, f"{20 // step}/1", crf=18)
+
+    record("main_a")
+    record("main_b", upwards=True)
+    new_from_footage.run("mine", raw, "edges", quick=True, choices=Choices(clip_frames=10))
+    change(source={"test_videos": ["main_a.mp4"], "test_frames": 0}, clips={"max_repeated": None})
+    assert run_clips() == {"main_a", "main_b"}
+    keys = manifest.keys(CLIPS)
+    record("sub_a", size=(96, 54), step=2)
+    record("sub_b", upwards=True, size=(96, 54))
+    assert run_clips() == {"main_a", "main_b", "sub_b"} and keys.items() < manifest.keys(CLIPS).items()
+    assert {row["clip"]: row["reason"] for row in manifest.read_left_out(CLIPS)}["sub_a"] == "is a copy of main_a"
