@@ -88,14 +88,16 @@ class SequenceJobs(JobKind):
                 f"clips.filters needs statistics, which the stored clips of {self.dataset} lack: remove it, or run "
                 f"`vid2vid run {self.dataset} --recompute clips`, which also repeats their maps and training"
             )
-        is_trial = self.upstream.sample is not None  # its few clips may all be outside the limits
-        return rows if is_trial else filters.apply(rows, self.entry.clips.filters)
+        if self.upstream.sample is not None:  # the few clips of a trial may all be outside the limits
+            return rows
+        kept = filters.apply(rows, self.entry.clips.filters)
+        must_move = isinstance(self.entry.source, params.Videos | params.Frames) and not self.entry.pose.backend
+        if must_move and (problem := filters.still_tests(kept)):  # people and faces may rest
+            raise InputError(problem)
+        return kept
 
     def add_files(self, output: Path) -> None:
-        rows = manifest.clips(output)
-        filters.warn_of_upscaling(rows)
-        if not (self.entry.pose.backend or isinstance(self.entry.source, params.FaceForensics)):  # people may rest
-            filters.warn_of_still_tests(rows)
+        filters.warn_of_upscaling(manifest.clips(output))
         if isinstance(source := self.entry.source, params.VideoFiles):
             videos = {name: sequence.files[0] for name, sequence in self.sequences.items()}
             root = raw_files.root(paths.raw(source.path))

@@ -42,7 +42,8 @@ def choose(draft: Draft, planned: Mapping[str, Planned]) -> dict[str, dict[str, 
             notice(f"These faces are small, and would be upscaled: {', '.join(names)}.")
         limits = {"upscaling": {"max": limit}}
     else:
-        filters.warn_of_still_tests(rows)
+        if problem := filters.still_tests(rows):  # the stage `clips` decides, because this is only a sample
+            notice(f"warning: {problem}")
         limits = {"motion": {"min": filters.STILL}} if median(values) >= filters.MOVING else {}
     chosen = params.Filters.model_validate(limits)
     tests = [row for row in rows if row["split"] == "test"]

@@ -64,19 +64,19 @@ def standing_still(rows: Sequence[Row]) -> list[Row]:
     return [row for row in measured if float(row["motion"]) < STILL]
 
 
-def warn_of_still_tests(rows: Sequence[Row]) -> None:
-    still = standing_still(rows)
-    tests = [row for row in still if row["split"] == "test"]
+def still_tests(rows: Sequence[Row]) -> str:
+    """Returns the problem if all test clips stand still at the end of training footage, or else an empty string."""
+    tests = [row for row in standing_still(rows) if row["split"] == "test"]
     if not tests or len(tests) < sum(row["split"] == "test" for row in rows):
-        return
+        return ""
     sequence = tests[0]["sequence"]
-    training = [row for row in rows if row["split"] == "train" and row["sequence"] == sequence]
+    if not (training := [row for row in rows if row["split"] == "train" and row["sequence"] == sequence]):
+        return ""  # the model has not seen this footage, and the scores say that it has hardly any motion
     moving = [row["first_frame"] + row["num_frames"] - 1 for row in training if float(row["motion"]) >= STILL]
-    repeats = ", and may repeat training clips that stand still, too" if len(moving) < len(training) else ""
     remedy = f"set source.last_frames to {{{sequence}: {max(moving)}}}" if moving else "test on other footage"
-    notice(
-        f"warning: the test clips of {format_names(sorted({row['sequence'] for row in tests}))} stand still{repeats}, "
-        f"so scores will be too good: {remedy}; then clips.filters: {{motion: {{min: {STILL}}}}} drops other stops"
+    return (
+        f"the test clips of {format_names(sorted({row['sequence'] for row in tests}))} stand still, "
+        f"and may repeat the last training frames, so scores would be too good: {remedy}"
     )
 
 

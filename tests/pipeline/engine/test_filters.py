@@ -91,16 +91,15 @@ def test_a_changed_limit_extracts_only_the_maps_of_the_clips_that_it_lets_in():
     assert run() == [0, 0] and listed() == MOVING
 
 
-def test_a_stop_in_the_test_clip_gets_a_warning_whose_remedy_works(capsys):
+def test_a_stop_in_the_test_clip_is_refused_with_a_remedy_that_works():
     write("a", drive(1, 1, 1, 0, 0, 0, 0, 1, 1, 0, 0, 0, 0, 0, 0))
     add()
-    run()
-    assert "the test clips of a stand still" in (printed := capsys.readouterr().err) and "to {a: 89}" in printed
+    with pytest.raises(InputError, match="the test clips of a stand still.* to {a: 89}"):
+        run()
     limit(0.1)
     assert "clips.filters drops every test clip (motion must be at least 0.1, and is 0" in forecast()[0].problem
     with pytest.raises(InputError, match="drops every test clip"):
         run()
-    assert len(listed()) == 13
     change(source={"last_frames": {"a": 89}})
     run()
     assert listed() == ["a_000000", "a_000010", "a_000020", "a_000060"]
