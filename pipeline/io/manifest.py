@@ -35,13 +35,15 @@ def write(folder: Path, rows: Sequence[Mapping[str, Any]]) -> None:
     write_table(paths.manifest(folder), rows, list(rows[0]) if rows else ["clip", "key"])
 
 
-def write_table(path: Path, rows: Sequence[Mapping[str, Any]], columns: Sequence[str]) -> None:
+def write_table(path: Path, rows: Sequence[Mapping[str, Any]], columns: Sequence[str], *, escape: bool = True) -> None:
+    """`escape`: keep spreadsheets from running text as formulas. Other programs would read the apostrophes."""
     has_return = any("\r" in str(value) for row in rows for value in row.values())  # csv would not quote it
     quoting: Any = csv.QUOTE_ALL if has_return else csv.QUOTE_MINIMAL
     with outputs.replacing(path) as new, new.open("w", newline="", encoding="utf-8") as file:
         writer = csv.DictWriter(file, columns, extrasaction="ignore", lineterminator="\n", quoting=quoting)
         writer.writeheader()
-        writer.writerows({name: tables.escape_formula(value) for name, value in row.items()} for row in rows)
+        escaped = ({name: tables.escape_formula(value) for name, value in row.items()} for row in rows)
+        writer.writerows(escaped if escape else rows)
 
 
 def read(folder: Path) -> list[Row]:

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from pipeline import params, paths
 from pipeline.errors import InputError
-from pipeline.io import manifest
+from pipeline.io import manifest, tables
 
 if TYPE_CHECKING:
     import pandas as pd  # slow, and `write` does without it
@@ -78,4 +78,5 @@ def class_shares(class_table: Path) -> pd.Series:
     """Returns the share of each class. Names such as NA or 007 stay as they are."""
     import pandas as pd
 
-    return pd.read_csv(class_table, dtype={"class": str}, keep_default_na=False).set_index("class")["share"]
+    table = pd.read_csv(class_table, dtype={"class": str}, keep_default_na=False)
+    return table.set_index("class")["share"].rename(tables.unescape_formula)

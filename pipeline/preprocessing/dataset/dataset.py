@@ -14,7 +14,7 @@ import pandas as pd
 from pipeline import params, paths
 from pipeline.context import StageContext
 from pipeline.errors import InputError, NoUsableClips
-from pipeline.io import arrays, manifest, outputs, palettes
+from pipeline.io import arrays, manifest, outputs, palettes, tables
 from pipeline.io.palettes import Palette
 from pipeline.preprocessing.conditions import reference
 from pipeline.preprocessing.conditions.maps import Maps
@@ -37,7 +37,7 @@ def run_split(
         return
     rows, left_out = _select_frames(included_clips(clips, split, p.exclude), maps, p.min_frames)
     if left_out:
-        pd.DataFrame(left_out).to_csv(paths.clips_left_out(context.out), index=False, lineterminator="\n")
+        manifest.write_table(paths.clips_left_out(context.out), left_out, list(left_out[0]))
     if not rows:
         raise NoUsableClips(
             f"dataset: all {split} clips are left out; the first is {left_out[0]['clip']}: {left_out[0]['reason']}"
@@ -56,9 +56,8 @@ def run_split(
     if kind.palette:
         pixels = _count_labels(rows, maps, kind.palette, context)
         names = {**kind.palette.names(), palettes.VOID: "void"}
-        shares = pd.DataFrame(
-            {"id": list(names), "class": list(names.values()), "share": pixels[list(names)] / pixels.sum()}
-        )
+        classes = list(map(tables.escape_formula, names.values()))
+        shares = pd.DataFrame({"id": list(names), "class": classes, "share": pixels[list(names)] / pixels.sum()})
         shares.to_csv(context.out / f"{split}_classes.csv", index=False, float_format="%.6f", lineterminator="\n")
 
 

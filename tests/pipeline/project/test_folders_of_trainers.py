@@ -5,6 +5,7 @@ from pathlib import Path
 
 import av
 import numpy as np
+import pandas as pd
 import pytest
 
 import vid2vid
@@ -52,7 +53,7 @@ def test_a_table_gives_captions_and_controls(capsys):
 
 def test_unused_tables_are_named(capsys):
     write("a.mp4")
-    for name, text in {"a.txt": "", "README.txt": "", "scores.tsv": "a\t1", "sets.txt": "a train\nb test"}.items():
+    for name, text in {"a.txt": "", "README.txt": "", "scores.tsv": "a\t1", "sets.txt": "x train\ny test"}.items():
         Path("raw", name).write_text(text)
     new(OPTIONS)
     printed = capsys.readouterr()
@@ -60,12 +61,23 @@ def test_unused_tables_are_named(capsys):
     assert roles(printed.out)["scores.tsv"] == (1, "not used")
 
 
-def test_a_table_decides_what_is_footage_and_its_unread_split_is_named(capsys):
+def test_a_table_decides_what_is_footage_and_its_unclear_split_is_refused():
     write("river.mp4", "river_flow.mp4")
     Path("raw/metadata.csv").write_text("video,caption_en,is_test\nriver.mp4,a river,0\nriver_flow.mp4,it flows,1")
+    with pytest.raises(SystemExit, match="metadata.csv: the split of river.mp4 is unclear"):
+        new(OPTIONS)
+    Path("raw/metadata.csv").write_text("video,caption_en\nriver.mp4,a river\nriver_flow.mp4,it flows")
     new(OPTIONS)
     assert {*splits()} == {"river", "river_flow"}
-    assert "looks like a split, but is not used: a column of metadata.csv" in capsys.readouterr().err
+
+
+def test_an_exported_caption_is_unchanged():
+    write("a.mp4")
+    Path("raw/a.txt").write_text("-rf")
+    new(OPTIONS)
+    build("x", NO_FLOW)
+    main(["export-dataset", "x", "out", "--videos"])
+    assert set(pd.read_csv("out/metadata.csv")["caption"]) == {"-rf"}
 
 
 def test_hmdb_has_the_split_as_a_number(capsys):

@@ -28,7 +28,7 @@ def write(export: Export, entry: params.Entry, *, videos: bool) -> list[str]:
     has_captions = any(clip.row["caption"] for clip in export.clips)
     columns = [*COLUMNS, "caption", "caption_model"] if has_captions else COLUMNS
     table = [{name: clip.row[name] for name in columns} | own for clip, own in zip(export.clips, files, strict=True)]
-    manifest.write_table(out / TABLE, table, list(table[0]))
+    manifest.write_table(out / TABLE, table, list(table[0]), escape=False)
     if palette := first.maps.kind.palette:
         palettes.save(palette, out / PALETTE)
     if not videos:

@@ -1,3 +1,4 @@
+from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
@@ -9,7 +10,9 @@ from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
+from pipeline.preprocessing.clips.clip_table import class_shares
 from pipeline.preprocessing.dataset import dataset
+from tests.support import mapped_clips
 from tests.support.mapped_clips import MappedClips
 
 
@@ -46,6 +49,16 @@ def test_class_shares_are_those_of_the_used_frames(tmp_path):
     label = arrays.reading(clips.folder("segmentation") / "a" / "segmentation.zip")["label"][2:]
     shares = pd.read_csv(out / "train_classes.csv").set_index("id")["share"]
     assert shares[8] == pytest.approx((label == 8).mean(), abs=1e-6)
+
+
+def test_a_class_name_is_no_formula(tmp_path, monkeypatch):
+    first, *others = mapped_clips.PALETTE.classes
+    palette = replace(mapped_clips.PALETTE, classes=(replace(first, name="=1+1"), *others))
+    monkeypatch.setattr(mapped_clips, "PALETTE", palette)
+    clips = MappedClips(tmp_path, {"labels"})
+    clips.add("a", "train", 4)
+    table = run(clips) / "train_classes.csv"
+    assert pd.read_csv(table)["class"][0] == "'=1+1" and class_shares(table)["=1+1"] > 0
 
 
 def test_excluded_clips_are_left_out(tmp_path):
