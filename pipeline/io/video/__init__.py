@@ -5,7 +5,7 @@ Begin with reading.py: it takes the frame rate from frame_rate.py, and the resol
 
 from pipeline.io.video.encoding import write_mp4
 from pipeline.io.video.files import find_videos
-from pipeline.io.video.probing import VideoProperties, estimate_properties, excerpt, header_rate, keeps_size, properties
+from pipeline.io.video.probing import VideoProperties, estimate_properties, excerpt, header_rate, properties
 from pipeline.io.video.reading import Video, decoded_at, frames, frames_at, numbers_in_file
 
 __all__ = [
@@ -18,7 +18,6 @@ __all__ = [
     "frames",
     "frames_at",
     "header_rate",
-    "keeps_size",
     "numbers_in_file",
     "properties",
     "write_mp4",

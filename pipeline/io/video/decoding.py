@@ -2,8 +2,10 @@
 
 import errno
 import re
+import struct
 from collections.abc import Iterator
 from contextlib import contextmanager
+from fractions import Fraction
 from itertools import chain, islice
 from pathlib import Path
 from typing import Any
@@ -12,13 +14,15 @@ import av
 from av.stream import Disposition
 
 from pipeline.errors import BadFootage, InputError
-from pipeline.io.video import timestamps
-from pipeline.io.video.display import SUPPORTED
+from pipeline.io.video import filters, timestamps
+from pipeline.io.video.display import SUPPORTED, UPRIGHT, DisplayProperties, display_matrix
 from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice, with_heartbeats
 
 ALPHA_DECODERS = {"vp8": "libvpx", "vp9": "libvpx-vp9"}
 """Codec -> decoder that reads its alpha channel. FFmpeg's own one leaves it out."""
+EXACT_CROP = {"flags": "+unaligned"}
+"""Without it, a decoder keeps columns that the bitstream crops at the left."""
 MOST_PIXELS = 100_000_000
 """Largest frame. 8K has a third of it, and cinema cameras with 12K have 80 million."""
 MANY_FRAMES = 1000
@@ -43,7 +47,7 @@ def open_video(path: Path) -> Iterator[tuple[Any, Any]]:
         with av.open(str(path.absolute()), options=strict) as container:
             stream = _video_stream(path, container)
             stream.codec_context.thread_count = 1
-            stream.codec_context.options = strict
+            stream.codec_context.options = strict | EXACT_CROP
             yield container, stream
     except (av.FFmpegError, UnicodeDecodeError) as error:
         raise _explain_error(path, error) from None
@@ -85,7 +89,40 @@ def _cannot_read(path: Path, error: OSError) -> InputError:
     return InputError(f"{path}: cannot be read ({error.strerror}): check its drive and its permissions")
 
 
-def decode(container: Any, stream: Any) -> Iterator[Any]:
+def decode(container: Any, stream: Any, first: DisplayProperties | None = None) -> Iterator[Any]:
+    """Yields the frames of a stream, cropped as its container says, all with the size and orientation of the first.
+
+    `first`: the properties of the video's first frame. They are needed after a jump.
+    """
+    crop = stream.codec_context.coded_side_data.get("frame_cropping")
+    of_group, fitted = None, None
+    for frame in _decode_packets(container, stream):
+        if crop:
+            _crop(frame, *struct.unpack_from("<4I", crop))
+        first = first or DisplayProperties.from_stream(frame, stream)
+        matrix = display_matrix(frame)
+        if frame.key_frame or matrix:  # H.264 states the orientation in each frame, or only in keyframes
+            of_group = matrix if frame.key_frame else None
+        matrix = matrix or of_group or UPRIGHT
+        geometry = frame.width, frame.height, matrix
+        if geometry == (first.width, first.height, first.matrix):
+            yield frame
+            continue
+        if fitted != (geometry, frame.format.name):
+            notice(f"{container.name}: its resolution or rotation changes: all frames are fitted to the first one")
+            pixel_aspect = Fraction(stream.codec_context.sample_aspect_ratio or first.pixel_aspect)
+            fitted, graph = (geometry, frame.format.name), filters.fitting(frame, matrix, pixel_aspect, first)
+        graph.push(frame)
+        yield graph.pull()
+
+
+def _crop(frame: Any, top: int, bottom: int, left: int, right: int) -> None:
+    if top + bottom < frame.height and left + right < frame.width:  # players ignore a crop that leaves nothing
+        frame.crop_top, frame.crop_bottom, frame.crop_left, frame.crop_right = top, bottom, left, right
+        frame.apply_cropping(unaligned=True)
+
+
+def _decode_packets(container: Any, stream: Any) -> Iterator[Any]:
     """Yields the frames of a stream, as PyAV decodes them.
 
     In a video that was cut without re-encoding, the first ones may refer to missing frames: they are left out.
@@ -150,7 +187,7 @@ def _decode_open_gop(container: Any, stream: Any, packets: Iterator[Any]) -> Ite
     """
     with av.open(container.name) as reopened:
         decoder: Any = reopened.streams[stream.index].codec_context
-        decoder.thread_count = 1
+        decoder.thread_count, decoder.options = 1, dict(EXACT_CROP)
         for packet in packets:
             yield from decoder.decode(packet)
 

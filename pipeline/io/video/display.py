@@ -9,8 +9,9 @@ from fractions import Fraction
 from functools import cached_property
 from typing import Any
 
+import cv2
 import numpy as np
-from av.video.reformatter import Interpolation
+from av.video.reformatter import ColorRange, Interpolation
 from jaxtyping import UInt8
 
 from pipeline.io.images.pixels import composite_on_black, resized
@@ -36,6 +37,10 @@ When ffmpeg scales a video and rounds its size, it stores such pixels."""
 ACCURATE = Interpolation.ACCURATE_RND | Interpolation.FULL_CHR_H_INT
 """Without these flags, FFmpeg converts YUV to RGB 1 to 2 levels too dark."""
 
+type Matrix = tuple[int, int, int, int]
+"""(a, b, c, d): the pixel (x, y) is shown at (a x + c y, b x + d y), plus an offset."""
+UPRIGHT: Matrix = (1, 0, 0, 1)
+
 
 @dataclass(frozen=True)
 class DisplayProperties:
@@ -50,8 +55,7 @@ class DisplayProperties:
     """The number of the standard to read colours by, if the video does not say it."""
     curve: str | None
     """The transfer function of an HDR video: a value of hdr.CURVES."""
-    matrix: tuple[int, int, int, int]
-    """(a, b, c, d): the pixel (x, y) is shown at (a x + c y, b x + d y), plus an offset."""
+    matrix: Matrix
     has_alpha: bool
     """Whether to use the alpha channel. Transparent pixels are black."""
 
@@ -61,8 +65,6 @@ class DisplayProperties:
         ratio = Fraction(stream.sample_aspect_ratio or 1)
         curve = hdr.CURVES.get(stream.codec_context.color_trc)
         is_stretched = abs(ratio - 1) > LEAST_STRETCH
-        matrix = first.side_data.get("DISPLAYMATRIX")
-        a, b, _, c, d = np.frombuffer(matrix, np.int32)[:5].tolist() if matrix else (1, 0, 0, 0, 1)
         by_size = BT709 if first.height > SD_HEIGHT else None
         assumed = hdr.BT2020 if curve else by_size
         return cls(
@@ -72,7 +74,7 @@ class DisplayProperties:
             pixel_aspect=ratio,
             colours=assumed if is_yuv(first) and first.colorspace in UNKNOWN else None,
             curve=curve,
-            matrix=(a, b, c, d),
+            matrix=display_matrix(first) or UPRIGHT,
             has_alpha=any(component.is_alpha for component in first.format.components),
         )
 
@@ -104,6 +106,7 @@ class DisplayProperties:
             scale = {"width": width, "height": height, "interpolation": Interpolation.BICUBIC}
         options = scale | {"interpolation": Interpolation.BICUBIC | ACCURATE} if accurate and not self.curve else scale
         rgb = reformat(self._to_bt709(frame) if self.curve else frame, "rgb24", **options).to_ndarray()
+        rgb = to_full_range(rgb, frame)
         if self.has_alpha:
             rgb = composite_on_black(rgb, opacity(frame, **scale))
         return self.upright(rgb)
@@ -134,6 +137,20 @@ class DisplayProperties:
     def _to_bt709(self) -> Callable[[Any], Any]:
         assert self.curve
         return hdr.converter(self.curve, self.width, self.height)
+
+
+def display_matrix(frame: Any) -> Matrix | None:
+    if (stored := frame.side_data.get("DISPLAYMATRIX")) is None:
+        return None
+    a, b, _, c, d = np.frombuffer(stored, np.int32)[:5].tolist()
+    return a, b, c, d
+
+
+def to_full_range(rgb: np.ndarray, frame: Any) -> np.ndarray:
+    """Corrects the converted `frame` if it is grey of the limited range. FFmpeg assumes the full range for all grey."""
+    if frame.color_range != ColorRange.MPEG or not frame.format.name.startswith(("gray", "ya")):
+        return rgb
+    return cv2.addWeighted(rgb, 255 / 219, rgb, 0, -16 / 219 * np.iinfo(rgb.dtype).max)
 
 
 def is_yuv(frame: Any) -> bool:

@@ -19,7 +19,7 @@ from jaxtyping import Bool, Float32
 from pipeline.io.images.deep import to_16_bits
 from pipeline.io.images.pixels import Levels, Picture, painted_share, resized, with_change
 from pipeline.io.images.stored import StoredImage, unpremultiply
-from pipeline.io.video.display import BT709, UNKNOWN, DisplayProperties, is_yuv
+from pipeline.io.video.display import BT709, UNKNOWN, DisplayProperties, is_yuv, to_full_range
 
 Plane = Float32[np.ndarray, "_ _"]
 Hidden = Bool[np.ndarray, "_ _"] | None
@@ -233,6 +233,7 @@ def as_image(frame: Any, rgb: Picture, display: DisplayProperties, source: Forma
         channels = np.rint(65535 * np.dstack([colours, *planes[3:]]).clip(0, 1)).astype(np.uint16)
     else:
         channels = to_16_bits(frame)[..., : 4 if source.has_alpha else 3]
+        channels = np.dstack([to_full_range(channels[..., :3], frame), channels[..., 3:]])
     shown = display.upright(resized(channels, (display.stretched or display.width, display.height)))
     return StoredImage.from_array(shown if source.bits > 8 else np.rint(shown / 257).astype(np.uint8))
 

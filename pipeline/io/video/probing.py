@@ -1,6 +1,6 @@
 """Finds the size, length and frame rate of a video, and samples its frames, without decoding all of it."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from fractions import Fraction
@@ -92,18 +92,6 @@ def header_rate(path: Path) -> float | None:
         return float(stream.guessed_rate or stream.average_rate or 0)
 
 
-def keeps_size(path: Path, seconds: Iterable[float]) -> bool:
-    """Returns whether the keyframes before these times have the size of the first frame. Ends early at any damage."""
-    with suppress(BadFootage), decoding.open_video(path) as (container, stream):
-        first = decoding.first_frame(path, decoding.decode(container, stream))
-        for time in seconds:
-            container.seek(round(((first.time or 0) + time) / stream.time_base), stream=stream)
-            keyframe = next(decoding.decode(container, stream), first)
-            if (keyframe.width, keyframe.height) != (first.width, first.height):
-                return False
-    return True
-
-
 def excerpt(path: Path, position: float, length: int, *, most_skipped: int = 0) -> Iterator[Picture]:
     """Yields up to `length` frames from about `position`, a share of the duration. Ends early at any damage.
 
@@ -115,9 +103,8 @@ def excerpt(path: Path, position: float, length: int, *, most_skipped: int = 0) 
         container.seek(start)
         later = (
             frame
-            for t, frame in enumerate(decoding.decode(container, stream))
+            for t, frame in enumerate(decoding.decode(container, stream, display))
             if t >= most_skipped or (frame.time or 0) >= start / av.time_base
         )
         for frame in islice(later, length):
-            if (frame.height, frame.width) == (display.height, display.width):
-                yield display.rgb(frame, accurate=False)
+            yield display.rgb(frame, accurate=False)

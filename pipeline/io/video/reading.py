@@ -6,7 +6,7 @@
 from collections.abc import Iterator, Sequence
 from copy import copy
 from dataclasses import replace
-from functools import lru_cache
+from functools import lru_cache, partial
 from itertools import chain, compress, dropwhile, islice, repeat
 from math import ceil
 from pathlib import Path
@@ -22,7 +22,7 @@ from pipeline.io.folders import file_version
 from pipeline.io.images.stored import StoredImage
 from pipeline.io.video import decoding, frame_rate
 from pipeline.io.video.display import DisplayProperties, opacity
-from pipeline.io.video.interlaced import deinterlace
+from pipeline.io.video.filters import deinterlace
 from pipeline.io.video.planes import Format, as_image
 from pipeline.runtime.progress import notice
 
@@ -154,8 +154,6 @@ class Video:
                     for frame in _check_frames(self.path, first, others, len(frames), frames.start):
                         if frame.interlaced_frame:  # it needs the frames around it
                             break
-                        if (frame.height, frame.width) != (self.display.height, self.display.width):
-                            break  # decoding from the start names the frame at which the size changes
                         yield frame
                         frames = frames[1:]
                     else:
@@ -180,13 +178,12 @@ class Video:
         with decoding.open_video(self.path) as (container, stream):
             for seconds in self.seconds[step // 2 :: step]:
                 container.seek(round(seconds / stream.time_base), stream=stream)
-                for frame in islice(decoding.decode(container, stream), 1):
-                    if (frame.height, frame.width) == (self.display.height, self.display.width):
-                        yield self._rgb(frame)
+                yield from map(self._rgb, islice(decoding.decode(container, stream, self.display), 1))
 
     def _jump(self, container: Any, stream: Any, t: int) -> Iterator[Any] | None:
         wanted, earlier = self.seconds[t], self.seconds[max(t - REORDERED, 0)]
-        return _seek(container, stream, wanted, jump=wanted) or _seek(container, stream, wanted, jump=earlier)
+        seek = partial(_seek, container, stream, self.display, wanted)
+        return seek(jump=wanted) or seek(jump=earlier)
 
     def _decode_without_seeking(self, frames: range) -> Iterator[Any]:
         """Resumes where an earlier call has stopped, so that reading piece by piece decodes each frame once.
@@ -235,7 +232,7 @@ class Video:
         )
 
 
-def _seek(container: Any, stream: Any, seconds: float, jump: float) -> Iterator[Any] | None:
+def _seek(container: Any, stream: Any, display: DisplayProperties, seconds: float, jump: float) -> Iterator[Any] | None:
     """Jumps to the time `jump`, and returns the frames from the one that is shown at `seconds`.
 
     Returns None if that frame is not reached in this way.
@@ -244,7 +241,7 @@ def _seek(container: Any, stream: Any, seconds: float, jump: float) -> Iterator[
     if not any(name in container.format.name for name in ("mov", "matroska")):
         return None
     container.seek(round(jump / stream.time_base), stream=stream)
-    decoded = decoding.decode(container, stream)
+    decoded = decoding.decode(container, stream, display)
     try:
         keyframe = next(decoded, None)
         # Recordings of streams refresh each keyframe only in part (intra refresh).
@@ -287,7 +284,7 @@ def _display_properties(path: Path, first: Any, stream: Any) -> DisplayPropertie
 
 
 def _check_frames(path: Path, first: Any, others: Iterator[Any], num_frames: int, start: int = 0) -> Iterator[Any]:
-    """Yields all frames. Raises InputError if one is damaged, missing or has another size.
+    """Yields all frames. Raises InputError if one is damaged or missing.
 
     `start`: the number of the first.
     """
@@ -295,11 +292,6 @@ def _check_frames(path: Path, first: Any, others: Iterator[Any], num_frames: int
     for number, frame in enumerate(chain([first], others), start=1):
         if frame.is_corrupt or number > num_frames:
             raise BadFootage(f"{path}: frame {start + number - 1} is damaged")
-        if (frame.width, frame.height) != (first.width, first.height):
-            sizes = f"{frame.width}x{frame.height}, the first frame is {first.width}x{first.height}"
-            raise BadFootage(
-                f"{path}: the frame size changes: frame {start + number - 1} is {sizes}; convert the video to one size"
-            )
         yield frame
     if number < num_frames:
         raise BadFootage(f"{path}: only {number} of its {num_frames} frames can be decoded")

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
-from fractions import Fraction
 from functools import partial
 from pathlib import Path, PurePosixPath
 from typing import Any
@@ -45,8 +44,6 @@ from pipeline.vision.boxes import Box
 
 SAMPLED_FRAMES = 12
 """If a video is not searched whole, its black bars are measured in this many frames."""
-SIZE_CHECK_FRAMES, MAX_SIZE_CHECKS = 100, 200
-"""The number of frames between two checks of the frame size, and the maximum number of checks."""
 
 
 def find_sequences(source: params.Videos, files: list[str]) -> list[SourceSequence]:
@@ -165,7 +162,7 @@ def _open_with_transitions(
     search = replace(search, clip_size=_shrunk_size(sequence, properties, p))
     keep_usable = partial(_keep_usable_frames, whole, sequence, properties)
     footage = None
-    if p and uses_little and jumps and _keeps_size(path, properties) and (bars := _sample_bars(path)):
+    if p and uses_little and jumps and (bars := _sample_bars(path)):
         usable = keep_usable(replace(bars, kept=np.ones(whole.num_frames, bool)))
         footage = sampled_search.find_clips(usable, sequence, replace(search, sample=bars), p=p, in_parts=in_parts)
     if footage is None:
@@ -204,13 +201,6 @@ def _uses_little(whole: Footage, sequence: SourceSequence, p: params.Clips) -> b
         return False
     planned = planning.clips_of_sequence(sequence, whole, p)
     return sampled_search.frames_to_search(planned, whole.num_frames, p) < whole.num_frames
-
-
-def _keeps_size(path: Path, properties: video.VideoProperties) -> bool:
-    """Checks a sample of the keyframes. If their size changes, the whole search says where, and refuses the video."""
-    step = max(SIZE_CHECK_FRAMES, properties.num_frames // MAX_SIZE_CHECKS)
-    rate = float(Fraction(properties.frames_per_second))
-    return video.keeps_size(path, (t / rate for t in range(properties.num_frames - 1, 0, -step)))
 
 
 def _sample_bars(path: Path) -> Trim | None:

@@ -12,7 +12,6 @@ from hypothesis import strategies as st
 
 from pipeline import params, paths
 from pipeline.context import StageContext
-from pipeline.errors import BadFootage
 from pipeline.io import arrays, manifest, video
 from pipeline.preprocessing.clips import clips, sampled_search, shots, trimming
 from pipeline.preprocessing.clips.planning import plan_clips
@@ -180,16 +179,14 @@ def write_with_other_size(file, changed, size):
                 container.mux(packet)
 
 
-@pytest.mark.parametrize(("changed", "size"), [(range(10, 600), (36, 64)), (range(590, 600), (128, 72))])
-def test_a_size_that_changes_is_refused_as_by_a_full_decode(tmp_path, changed, size):
+@pytest.mark.parametrize(("changed", "size"), [(range(10, 600), (32, 18)), (range(590, 600), (128, 72))])
+def test_jumps_fit_a_size_that_changes_as_a_full_decode_does(tmp_path, changed, size):
     write_with_other_size(file := tmp_path / "a.mkv", changed, size)
-    expected = f"size changes: frame {changed[0]} is {size[0]}x{size[1]}, the first frame is 64x36"
-    jumps = video.frames_at(file, 16, [595]), video.Video(file).read(range(595, 597))
-    for frames in (video.frames(file), *jumps):
-        with pytest.raises(BadFootage, match=expected):
-            list(frames)
-    with pytest.raises(BadFootage, match=expected):
-        cut(file)
+    whole = np.array(list(video.frames(file)))
+    assert whole.shape == (600, 36, 64, 3)
+    for row in cut(file, test_frames=20):
+        stored = arrays.reading(tmp_path / row["clip"] / "frames.zip")["rgb"]
+        assert all(np.array_equal(stored[t], whole[row["first_frame"] + t]) for t in range(20))
 
 
 @pytest.mark.parametrize("kind", ["cut", "dissolve", "fade", "frozen"])

@@ -131,25 +131,6 @@ def test_higher_frame_rate_raises(tmp_path):
         footage(source(frames_per_second=50.0), tmp_path)
 
 
-def test_changing_frame_size_raises(tmp_path):
-    with av.open(str(tmp_path / "a.mkv"), "w") as container:
-        stream = container.add_stream("mjpeg", rate=30)
-        stream.codec_context.width, stream.codec_context.height, stream.codec_context.pix_fmt = 48, 32, "yuvj420p"
-        for n, width in enumerate((48, 48, 64)):
-            encoder = av.CodecContext.create("mjpeg", "w")
-            encoder.width, encoder.height, encoder.pix_fmt, encoder.time_base = width, 32, "yuvj420p", Fraction(1, 30)
-            frame = av.VideoFrame.from_ndarray(np.zeros((32, width, 3), np.uint8), format="rgb24").reformat(
-                format="yuvj420p"
-            )
-            frame.pts, frame.time_base = n, Fraction(1, 30)
-            for packet in (*encoder.encode(frame), *encoder.encode(None)):
-                packet.stream = stream
-                container.mux(packet)
-    (found,) = footage(source(), tmp_path).values()
-    with pytest.raises(InputError, match=r"a\.mkv: the frame size changes: frame 2 is 64x32, the first frame is 48x32"):
-        list(found.frames)
-
-
 def test_test_videos_can_be_files_or_folders(tmp_path):
     write(tmp_path, {"first/a b.mp4": "", "second/c.mov": "", "d.avi": "", "notes.txt": ""})
     names = {"first-a_b": 5, "second-c": "all", "d": "all"}
