@@ -17,6 +17,10 @@ BITS_PER_CHANNEL = 128_000
 FRAME_SIZE = 1024
 """In samples.
 Encoders get frames of this size, because some decoders give frames that are too short to have distinct times."""
+OPTIONS = {
+    "aac": {"aac_coder": "fast"},  # at high bit rates, the other coders can loop forever on a tone after silence
+    "libopus": {"mapping_family": "255"},  # independent channels
+}
 
 
 class SoundEncoder:
@@ -32,7 +36,7 @@ class SoundEncoder:
         codec, layout, rate = _choose_codec(old, decoder.rate, format_name)
         self.stream = container.add_stream(codec, rate=rate, layout=layout, bit_rate=BITS_PER_CHANNEL * old.nb_channels)
         self._encoder = self.stream.codec_context
-        self._encoder.options = {"mapping_family": "255"} if codec == "libopus" else {}  # 255: independent channels
+        self._encoder.options = dict(OPTIONS.get(codec, {}))
         if codec == "flac":
             self._encoder.format = "s32"  # stored as 24 bits
         self._resampler = av.AudioResampler()
