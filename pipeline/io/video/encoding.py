@@ -62,6 +62,7 @@ def encoding(
     edited: bool = False,
     format: Format = H264,
     seconds: Sequence[float] = (),
+    held: float = 0,
     sound: Sound | None = None,
     x264: dict[str, str] | None = None,
     copied: Any = None,
@@ -69,7 +70,7 @@ def encoding(
     """Yields a function that appends a frame: an RGB array, or a frame of PyAV that has the format already.
 
     `generated`, or else `edited`: say so in the metadata.
-    `seconds`: when the frames are shown; further ones follow at `rate`.
+    `seconds`: when the frames are shown; further ones follow at `rate`. `held`: how long the last of them lasts.
     `x264`: further options of the encoder, such as a faster preset.
     `copied`: a stream that this function has encoded. The frames are then packets like its own, and are only copied.
     """
@@ -90,9 +91,12 @@ def encoding(
         if sound:
             sound.add_to(container, prores=format.is_prores)
 
+        packet_numbers = count(1)
+
         def mux(packets: list[Any]) -> None:
             for packet in packets:
-                packet.duration = round(1 / rate / packet.time_base)  # it only counts for the last frame
+                duration = max(held, 1 / rate) if next(packet_numbers) == len(seconds) else 1 / rate
+                packet.duration = round(duration / packet.time_base)  # it only counts for the last frame
                 container.mux(packet)
 
         def copy(packet: Any, time: int) -> list[Any]:

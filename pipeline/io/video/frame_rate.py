@@ -5,8 +5,10 @@ than 1 % above that of the video is refused. Without that setting, the rate is t
 timestamps agree with it, or else the one that they show. `select` is the entry.
 """
 
+from collections.abc import Callable
 from dataclasses import dataclass, replace
 from fractions import Fraction
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -36,6 +38,23 @@ MAX_SPEEDUP = 1.01
 MAX_REPEATS = 100
 """A video whose frames would be repeated more often than this on average has wrong times."""
 
+BURST_SECONDS = 0.01
+"""Frames that are nearer in time than this, and than half the mean interval, have arrived in one burst."""
+BURST_SHARE = 0.1
+"""If a larger share of the frames does so, the timestamps say when frames arrived, and not when they were filmed."""
+
+
+@dataclass(frozen=True)
+class Cadence:
+    """How a video repeats its images to reach a higher frame rate."""
+
+    interval: Fraction
+    """The number of frames for each image: 5/4 for 3:2 pulldown. 1 = only parts of the video repeat images."""
+    originals: tuple[int, ...]
+    """The numbers of the frames that are no repeats."""
+    pulldown: str | None = None
+    """The field order of 3:2 pulldown, tff or bff. None = whole frames are repeated."""
+
 
 @dataclass(frozen=True)
 class FrameSelection:
@@ -53,18 +72,31 @@ class FrameSelection:
 
 
 def select(
-    path: Path, times: Times, frames_per_second: float | None, first: Any, *, as_filmed: bool = False
+    path: Path,
+    times: Times,
+    frames_per_second: float | None,
+    first: Any,
+    *,
+    as_filmed: bool = False,
+    cadence: Cadence | None = None,
 ) -> FrameSelection:
     """Decides the frame rate of a video, and how often each of its frames is used for that rate.
 
     `frames_per_second`: the rate that is asked for, or None for that of the video.
     `first`: the first frame that can be decoded. `as_filmed`: use each frame once, even if the frame rate varies.
+    `cadence`: leave out its repeats. The rate is then at most that of the images.
     """
     lost = times.before_keyframe if first.key_frame else 0
     # with intra refresh, the first frames only build the picture up
     if first.pict_type == PictureType.P and first.time is not None:
         lost = sum(time < first.time - TIME_TOLERANCE for time in times.seconds)
-    selection = _choose_rate(path, times.seconds[lost:], times.rates, frames_per_second, as_filmed)
+    seconds = _without_bursts(times.seconds[lost:])
+    has_uneven_times = bool(times.held) or seconds != times.seconds[lost:]
+    choose = partial(_choose_rate, path, as_filmed=as_filmed, has_uneven_times=has_uneven_times)
+    if cadence:
+        selection = _without_repeats(choose, seconds, times.rates, frames_per_second, cadence)
+    else:
+        selection = choose(seconds, times.rates, frames_per_second)
     changes = []
     if lost:
         changes.append(f"was cut without re-encoding: its first {lost} frames refer to missing ones, and are left out")
@@ -73,8 +105,61 @@ def select(
     return replace(selection, changes=(*changes, *selection.changes))
 
 
+def _without_bursts(seconds: list[float]) -> list[float]:
+    """Spaces frames evenly if they were stamped as they arrived over a network, in bursts."""
+    intervals = np.diff(seconds)
+    if len(seconds) < 3 or np.mean(intervals < min(BURST_SECONDS, intervals.mean() / 2)) <= BURST_SHARE:
+        return seconds
+    usual_pause = float(np.median(intervals[intervals >= intervals.mean()]))
+    return np.maximum.accumulate(_fit_lines(np.array(seconds), max(GAP_SECONDS, 1.5 * usual_pause))).tolist()
+
+
+def _fit_lines(seconds: np.ndarray, tolerance: float) -> np.ndarray:
+    """Returns evenly spaced times. Splits them at gaps, and where the rate drifts, until they are within tolerance."""
+    if len(seconds) < 2:
+        return seconds
+    numbers, intervals = np.arange(len(seconds)), np.diff(seconds)
+    gaps = np.flatnonzero(intervals > tolerance) + 1
+    slope = np.polyfit(numbers, seconds - seconds[0], 1)[0]
+    for interval in (1 / max(1, round(1 / max(slope, TIME_TOLERANCE))), slope):  # most cameras have a whole rate
+        if not len(gaps) and np.ptp(seconds - interval * numbers) <= tolerance:
+            return seconds[0] + interval * numbers
+    cuts = gaps if len(gaps) else [len(seconds) // 2]
+    return np.concatenate([_fit_lines(part, tolerance) for part in np.split(seconds, cuts)])
+
+
+def _without_repeats(
+    choose: Callable[..., FrameSelection],
+    seconds: list[float],
+    rates: list[Fraction],
+    frames_per_second: float | None,
+    cadence: Cadence,
+) -> FrameSelection:
+    """Selects among the original frames, which are spaced evenly again."""
+    positions = np.arange(len(cadence.originals)) * float(cadence.interval)
+    beyond = 2 * seconds[-1] - seconds[0]  # the last position may be after the last frame
+    even = np.interp(positions, [*range(len(seconds)), 2 * len(seconds) - 2], [*seconds, beyond]).tolist()
+    own_rates = [rate / cadence.interval for rate in rates]
+    selection = choose(even, own_rates, None)
+    if frames_per_second and frames_per_second * MAX_SPEEDUP < selection.rate:
+        selection = choose(even, own_rates, frames_per_second)
+    copies = np.zeros(len(seconds), int)
+    copies[list(cadence.originals)] = selection.copies
+    cause = "has 3:2 pulldown (telecine)" if cadence.pulldown else "repeats its images"
+    change = f"{cause}: its original frames are used, at {float(selection.rate):.5g} frames/s"
+    if cadence.interval == 1:
+        change = f"{cause} only in parts, so the repeats stay: cut the video into these parts"
+    return replace(selection, copies=copies.tolist(), changes=(change, *selection.changes))
+
+
 def _choose_rate(
-    path: Path, seconds: list[float], rates: list[Fraction], frames_per_second: float | None, as_filmed: bool
+    path: Path,
+    seconds: list[float],
+    rates: list[Fraction],
+    frames_per_second: float | None,
+    *,
+    as_filmed: bool,
+    has_uneven_times: bool,
 ) -> FrameSelection:
     if len(seconds) < 2:
         stated_rate = rates[0] if rates else Fraction(1)
@@ -84,7 +169,8 @@ def _choose_rate(
     is_usual = np.abs(intervals - median) <= MAX_JITTER * median
     rate_varies = not is_usual.all()
     if frames_per_second is None:
-        rate = _usual_rate(float(intervals[is_usual].mean()), rates, rate_varies=rate_varies)
+        usual = float(intervals[is_usual].mean()) if is_usual.any() else median
+        rate = _usual_rate(usual, rates, rate_varies=rate_varies or has_uneven_times)
         if as_filmed or not rate_varies:
             return FrameSelection([1] * len(seconds), rate)
         frames_per_second = float(rate)

@@ -41,12 +41,14 @@ class VideoProperties:
         return f"{self.width}x{self.height} at {float(Fraction(self.frames_per_second)):.4g} frames/s"
 
 
-def properties(path: Path, frames_per_second: float | None = None) -> VideoProperties:
+def properties(
+    path: Path, frames_per_second: float | None = None, cadence: frame_rate.Cadence | None = None
+) -> VideoProperties:
     """Returns the properties of the video that `reading.frames` yields. Decodes only the first frame."""
     times = decoding.read_times(path)
     with decoding.open_video(path) as (container, stream):
         first = decoding.first_frame(path, decoding.decode(container, stream))
-        selected = frame_rate.select(path, times, frames_per_second, first)
+        selected = frame_rate.select(path, times, frames_per_second, first, cadence=cadence)
         height, width = DisplayProperties.from_stream(first, stream).size
     rate = f"{selected.rate.numerator}/{selected.rate.denominator}"
     return VideoProperties(sum(selected.copies), height, width, rate, selected.rate_varies, selected.in_gaps)

@@ -23,6 +23,7 @@ from pipeline.io.images.stored import StoredImage
 from pipeline.io.video import decoding, frame_rate
 from pipeline.io.video.display import DisplayProperties, opacity
 from pipeline.io.video.filters import deinterlace
+from pipeline.io.video.frame_rate import Cadence
 from pipeline.io.video.planes import Format, as_image
 from pipeline.runtime.progress import notice
 
@@ -47,28 +48,33 @@ MOST_PAUSED = 3
 
 
 def frames(
-    path: Path, frames_per_second: float | None = None, *, accurate: bool = True, size: tuple[int, int] | None = None
+    path: Path,
+    frames_per_second: float | None = None,
+    *,
+    cadence: Cadence | None = None,
+    accurate: bool = True,
+    size: tuple[int, int] | None = None,
 ) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Yields all frames, at a constant frame rate.
 
     With `frames_per_second`, converts the video to this rate by choosing the frame nearest in time. Without it, a video
     whose frame rate varies is converted to its usual rate.
-    `accurate`, `size`: see `DisplayProperties.rgb`.
+    `cadence`: undo this pulldown or padding. `accurate`, `size`: see `DisplayProperties.rgb`.
     """
-    for frame, copies, display in _selected_frames(path, frames_per_second, as_filmed=False):
+    for frame, copies, display in _selected_frames(path, frames_per_second, cadence):
         yield from repeat(display.rgb(frame, accurate=accurate, size=size), copies)
 
 
 def frames_at(
-    path: Path, frames_per_second: float | None, numbers: Sequence[int]
+    path: Path, frames_per_second: float | None, numbers: Sequence[int], *, cadence: Cadence | None = None
 ) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
     """Yields those of `frames` that have these ascending numbers. Jumps over long gaps."""
-    for frame, display in decoded_at(path, frames_per_second, numbers, jumps=True):
+    for frame, display in decoded_at(path, frames_per_second, numbers, jumps=True, cadence=cadence):
         yield display.rgb(frame)
 
 
 def decoded_at(
-    path: Path, frames_per_second: float | None, numbers: Sequence[int], *, jumps: bool
+    path: Path, frames_per_second: float | None, numbers: Sequence[int], *, jumps: bool, cadence: Cadence | None = None
 ) -> Iterator[tuple[Any, DisplayProperties]]:
     """Does the same as `frames_at`, but yields the frames of PyAV, and how they are shown.
 
@@ -76,12 +82,12 @@ def decoded_at(
     """
     if not len(numbers):
         return
-    if not jumps:
-        selected = _selected_frames(path, frames_per_second, as_filmed=False)
+    if not jumps or (cadence and cadence.pulldown):  # fields are matched with the frames around them
+        selected = _selected_frames(path, frames_per_second, cadence)
         repeated = chain.from_iterable(repeat((frame, display), copies) for frame, copies, display in selected)
         yield from compress(repeated, np.isin(np.arange(numbers[-1] + 1), numbers))
         return
-    whole, all_in_file = _open_indexed(path, frames_per_second, (path.resolve(), file_version(path)))
+    whole, all_in_file = _open_indexed(path, frames_per_second, cadence, (path.resolve(), file_version(path)))
     whole, in_file = copy(whole), all_in_file[list(numbers)]  # the cache must not keep paused decoders
     for group in np.split(in_file, np.flatnonzero(np.diff(in_file) > SHORTEST_JUMP) + 1):
         decoded = whole.decode(range(group[0], group[-1] + 1))
@@ -90,16 +96,18 @@ def decoded_at(
 
 
 @lru_cache(maxsize=1)
-def _open_indexed(path: Path, frames_per_second: float | None, version: object) -> tuple[Video, np.ndarray]:
+def _open_indexed(
+    path: Path, frames_per_second: float | None, cadence: Cadence | None, version: object
+) -> tuple[Video, np.ndarray]:
     """Returns the video and its `numbers_in_file`. They are cached, because their cost grows with its length."""
-    return Video(path), numbers_in_file(path, frames_per_second)
+    return Video(path), numbers_in_file(path, frames_per_second, cadence)
 
 
-def numbers_in_file(path: Path, frames_per_second: float | None) -> np.ndarray:
+def numbers_in_file(path: Path, frames_per_second: float | None, cadence: Cadence | None = None) -> np.ndarray:
     """Returns the number in `Video` of each frame that `frames` yields."""
     with decoding.open_video(path) as (container, stream):
         first = decoding.first_frame(path, decoding.decode(container, stream))
-        copies = frame_rate.select(path, decoding.read_times(path), frames_per_second, first).copies
+        copies = frame_rate.select(path, decoding.read_times(path), frames_per_second, first, cadence=cadence).copies
     return np.repeat(np.arange(len(copies)), copies)
 
 
@@ -109,9 +117,9 @@ class Video:
     They are decoded again in each loop.
     """
 
-    def __init__(self, path: str | Path, *, accurate: bool = True) -> None:
-        """Reads the times and the first frame. `accurate`: see `DisplayProperties.rgb`."""
-        self.path, self.accurate = Path(path).expanduser(), accurate
+    def __init__(self, path: str | Path, *, accurate: bool = True, pulldown: str | None = None) -> None:
+        """Reads the times and the first frame. `accurate`: see `DisplayProperties.rgb`; `pulldown`: `deinterlace`."""
+        self.path, self.accurate, self._pulldown = Path(path).expanduser(), accurate, pulldown
         times = decoding.read_times(self.path)
         with decoding.open_video(self.path) as (container, stream):
             first = decoding.first_frame(self.path, decoding.decode(container, stream))
@@ -121,12 +129,13 @@ class Video:
         self.height, self.width = self.display.size
         self.size = self.width, self.height
         self.bits: int = first.format.components[0].bits
-        self._can_seek = not first.interlaced_frame
+        self._can_seek = not (first.interlaced_frame or pulldown)
         self._longest_group = times.longest_group
         self.frames_per_second = selected.rate
         """The usual rate, if it varies."""
         self.seconds = times.seconds[len(times.seconds) - len(selected.copies) :]
         """When each frame is shown."""
+        self.held, self.clock_shifts = times.held, times.clock_shifts
         self.numbers: Sequence[int] = range(len(self))
         """The number by which users name each frame."""
         self._paused: dict[int, Iterator[Any]] = {}
@@ -204,7 +213,7 @@ class Video:
 
     def decoded(self) -> Iterator[Any]:
         """Yields the frames of PyAV, before they are converted to RGB."""
-        return (frame for frame, _, _ in _selected_frames(self.path, None, as_filmed=True))
+        return (frame for frame, _, _ in _selected_frames(self.path, as_filmed=True, pulldown=self._pulldown))
 
     def stored(self) -> Iterator[tuple[UInt8[np.ndarray, "h w 3"], StoredImage]]:
         """Yields each frame, and the same with all its bits and its alpha channel."""
@@ -260,20 +269,26 @@ def _seek(container: Any, stream: Any, display: DisplayProperties, seconds: floa
 
 
 def _selected_frames(
-    path: Path, frames_per_second: float | None, *, as_filmed: bool
+    path: Path,
+    frames_per_second: float | None = None,
+    cadence: Cadence | None = None,
+    *,
+    as_filmed: bool = False,
+    pulldown: str | None = None,
 ) -> Iterator[tuple[Any, int, DisplayProperties]]:
     """Yields each decoded frame that is used, how often it is, and how it is shown."""
     times = decoding.read_times(path)
     with decoding.open_video(path) as (container, stream):
         decoded = decoding.decode(container, stream)
         first = decoding.first_frame(path, decoded)
-        selected = frame_rate.select(path, times, frames_per_second, first, as_filmed=as_filmed)
+        selected = frame_rate.select(path, times, frames_per_second, first, as_filmed=as_filmed, cadence=cadence)
         for change in selected.changes:
             notice(f"{path}: {change}")
         display = _display_properties(path, first, stream)
         others = islice(decoded, len(selected.copies) - 1) if times.ends_early else decoded
         whole = _check_frames(path, first, others, len(selected.copies))
-        for copies, frame in zip(selected.copies, deinterlace(whole), strict=True):
+        progressive = deinterlace(whole, cadence.pulldown if cadence else pulldown)
+        for copies, frame in zip(selected.copies, progressive, strict=True):
             if copies:
                 yield frame, copies, display
 

@@ -6,17 +6,19 @@ A notice names all that is converted or left out.
 
 import io
 import os
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from math import inf
 from pathlib import Path
 from typing import Any
 
 import av
+import numpy as np
 from av.stream import Discard
 
 from pipeline.errors import InputError
 from pipeline.io.video.sound_encoder import SoundEncoder
+from pipeline.io.video.timestamps import CLOCK_JUMP
 from pipeline.runtime.progress import notice
 
 IN_BOTH = ("aac", "mp3", "ac3", "eac3", "alac")
@@ -51,15 +53,18 @@ def notices(path: Path, *, prores: bool) -> list[str]:
 class Sound:
     """All sound tracks of an open container. They are written in step with the frames, so that memory does not grow."""
 
-    def __init__(self, path: Path, source: Any, start: float, *, dry_run: bool = False) -> None:
+    def __init__(
+        self, path: Path, source: Any, start: float, *, clock_shifts: Sequence[float] = (0,), dry_run: bool = False
+    ) -> None:
         """Finds the tracks of `source`.
 
         `start`: the time of `source`, in seconds, at which the new video begins. A dry run neither encodes nor prints.
+        `clock_shifts`: those of the video's `Times`.
         """
         self._path, self._source, self._start, self._dry_run = path, source, start, dry_run
         tracks = [track for track in source.streams.audio if _has_known_format(track)]
         packets = source.demux(tracks) if tracks else ()  # without tracks, it would yield the packets of all streams
-        self._packets: Iterator[Any] = (packet for packet in packets if packet.size)
+        self._packets: Iterator[Any] = _on_one_clock((packet for packet in packets if packet.size), clock_shifts)
         self._waiting: Any = None
         self._copies: dict[int, Any] = {}
         self._encoders: dict[int, SoundEncoder] = {}
@@ -142,6 +147,25 @@ class Sound:
         for frame in packet.decode():
             if not self._dry_run:
                 self._container.mux(self._encoders[index].encode(frame))
+
+
+def _on_one_clock(packets: Iterator[Any], video_shifts: Sequence[float]) -> Iterator[Any]:
+    """Shifts the sound of joined recordings as their frames are shifted, and drops packets that overlap at a joint."""
+    last: dict[int, tuple[int, int]] = {}  # track -> the new time of its last packet, and its shift
+    for packet in packets:
+        if packet.pts is not None:
+            time, shift = last.get(packet.stream.index, (packet.pts, 0))
+            jump = round(CLOCK_JUMP / packet.time_base)
+            if abs(packet.pts + shift - time) > jump:
+                shifts = np.rint(np.divide(video_shifts, float(packet.time_base))).astype(int)
+                shift = int(shifts[np.abs(packet.pts + shifts - time).argmin()])
+            if packet.pts + shift < time - jump:  # the frames have no such jump
+                shift = time + (packet.duration or 1) - packet.pts
+            if shift and packet.pts + shift <= time:
+                continue
+            packet.pts += shift
+            last[packet.stream.index] = packet.pts, shift
+        yield packet
 
 
 def _has_known_format(track: Any) -> bool:

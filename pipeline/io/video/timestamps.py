@@ -3,13 +3,14 @@
 import re
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from fractions import Fraction
 from itertools import pairwise
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import av
+import numpy as np
 
 from pipeline.errors import BadFootage
 from pipeline.runtime.progress import with_heartbeats
@@ -22,6 +23,12 @@ A frame may be stored as two fields, and recordings often end within a frame.
 
 FIELDS_PER_SECOND = 47
 """The lowest rate of fields in use: two fields for each frame of a film."""
+
+HELD = 1.5
+"""The last frame counts as held if it lasts more than this many times as long as the median frame."""
+
+CLOCK_JUMP = 0.2
+"""In seconds. A larger jump of the timestamps may be the start of another recording. Smaller ones are jitter."""
 
 
 @dataclass(frozen=True)
@@ -38,6 +45,10 @@ class Times:
     """Whether the recording was cut off within a frame. The last frames are then left out."""
     longest_group: int = 0
     """The most frames from one keyframe to the next. 0 = the times are not those of the file's index."""
+    held: float = 0
+    """For how many seconds the last frame is shown, if that is unusually long, as in screen recordings."""
+    clock_shifts: tuple[float, ...] = (0,)
+    """For each of several joined recordings, the seconds that are added to its timestamps."""
 
 
 _counted: dict[tuple[Path, int, int], Times] = {}
@@ -61,13 +72,21 @@ def read(path: Path, container: Any, stream: Any, decode: Callable[[Any, Any], I
 
     `decode` yields the frames of a container's stream.
     """
-    if container.format.name in WITHOUT_INDEX or _stores_fields(container, stream, decode):
-        state = path.stat()
-        file = path.resolve(), state.st_size, state.st_mtime_ns
-        if file not in _counted:
-            _counted[file] = _times_by_decoding(container, stream, decode)
-        return _counted[file]
-    return _times_of_packets(path, container, stream)
+    is_cut_off = False
+    if container.format.name not in WITHOUT_INDEX and not _stores_fields(container, stream, decode):
+        try:
+            return _times_of_packets(path, container, stream)
+        except BadFootage:
+            # A fragmented MP4 file lists its frames piece by piece, so that it outlasts a loss of power.
+            if "mp4" not in container.format.name or stream.frames >= len(stream.index_entries):
+                raise
+            is_cut_off = True
+            container.seek(0)
+    state = path.stat()
+    file = path.resolve(), state.st_size, state.st_mtime_ns
+    if file not in _counted:
+        _counted[file] = _times_by_decoding(container, stream, decode)
+    return replace(_counted[file], ends_early=True) if is_cut_off else _counted[file]
 
 
 def _times_of_packets(path: Path, container: Any, stream: Any) -> Times:
@@ -81,12 +100,14 @@ def _times_of_packets(path: Path, container: Any, stream: Any) -> Times:
     if keyframe is not None and "matroska" in container.format.name:  # it cannot store times before the start
         times = [keyframe - 1 if time is None else time for time in times]
     known = sorted(time for time in times if time is not None)
-    if len(known) < len(times):
-        return Times([t / rate for t in range(len(times))], 0, rates)
     unit = float(stream.time_base)
+    if len(known) < len(times):
+        return Times([(stream.start_time or 0) * unit + t / rate for t in range(len(times))], 0, rates)
     seconds = [time * unit for time in known]
     before_keyframe = 0 if keyframe is None else bisect_left(known, keyframe)
-    return Times(seconds, before_keyframe, rates, longest_group=_longest_group(packets))
+    last = next((packet.duration for packet in reversed(packets) if [packet.time] == known[-1:]), 0)
+    held = last * unit if len(known) > 1 and last > HELD * np.median(np.diff(known)) else 0
+    return Times(seconds, before_keyframe, rates, longest_group=_longest_group(packets), held=held)
 
 
 def _stated_rates(stream: Any) -> list[Fraction]:
@@ -151,17 +172,24 @@ def _times_by_decoding(container: Any, stream: Any, decode: Callable[[Any, Any],
         if any(packet.size for packet in container.demux(stream)):
             raise
         ends_early = True
-    return Times(_repair_times(times, float(rates[0]), stream.codec_context.name), 0, rates, ends_early)
+    seconds = _repair_times(times, float(rates[0]), stream.codec_context.name)
+    shifts = [new - old for new, old in zip(seconds, times, strict=True) if old is not None]
+    jumps = [after for before, after in pairwise(shifts) if abs(after - before) > CLOCK_JUMP]
+    return Times(seconds, 0, rates, ends_early, clock_shifts=(0, *jumps))
 
 
 def _repair_times(times: list[float | None], rate: float, codec: str) -> list[float]:
-    """Returns the times, or those of a constant rate if some are missing or begin again, as in joined recordings."""
+    """Returns the times, or those of a constant rate if some are missing or begin again, as in joined recordings.
+
+    They start on the file's clock, which the sound has too.
+    """
     known = [time for time in times if time is not None]
     is_whole = len(known) == len(times) and all(a < b for a, b in pairwise(known))
     # FFmpeg guesses most times of MPEG-1 and MPEG-2, and often leaves a gap of one frame.
     length = (known[-1] - known[0]) * rate if known else 0.0
     has_gap = codec in ("mpeg1video", "mpeg2video") and len(times) - 0.5 < length < len(times) + 0.5
-    return known if is_whole and not has_gap else [t / rate for t in range(len(times))]
+    start = known[0] - times.index(known[0]) / rate if known else 0.0
+    return known if is_whole and not has_gap else [start + t / rate for t in range(len(times))]
 
 
 def _expected_frames(path: Path, container: Any, stream: Any) -> int:

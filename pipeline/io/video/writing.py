@@ -77,9 +77,9 @@ def writing_video(
     require_writable("write_video", path, FORMATS, [original.path] if original is not None else [])
     rate = _output_rate(path, frames_per_second, original)
     with outputs.replacing(path) as unfinished, ExitStack() as stack:
-        seconds, tracks = list[float](), None
+        timing: dict[str, Any] = {}
         if isinstance(original, Video):
-            seconds, tracks = _times_and_sound(original, None if frames_per_second is None else rate, stack)
+            timing = _times_and_sound(original, None if frames_per_second is None else rate, stack)
         written = 0
         encode: Callable[[Any], None]
         convert: Callable[[np.ndarray], Any]
@@ -90,9 +90,7 @@ def writing_video(
                 format, convert = _conversion(path, original, rgb.shape, shows_original, edited)
                 x264 = {"preset": "veryfast"} if fast else None
                 options: dict[str, Any] = {"generated": generated, "edited": edited, "x264": x264}
-                encode = stack.enter_context(
-                    encoding(unfinished, rate, crf, format=format, seconds=seconds, sound=tracks, **options)
-                )
+                encode = stack.enter_context(encoding(unfinished, rate, crf, format=format, **timing, **options))
             encode(convert(rgb))
             written += 1
 
@@ -101,7 +99,7 @@ def writing_video(
             notice(
                 f"{path} has {written} frames, but {original.path} has {len(original)}: they only match at the start"
             )
-        elif tracks:
+        elif tracks := timing.get("sound"):
             tracks.write_until(inf)
 
 
@@ -134,18 +132,18 @@ class SegmentWriter:
         """Writes the final video, or else a `partial` one, with the timestamps and the audio of the original."""
         within = None if partial else segments[0].parent
         with outputs.replacing(partial or self._path, within=within) as unfinished, ExitStack() as stack:
-            seconds, tracks = list[float](), None
+            timing: dict[str, Any] = {}
             if isinstance(self.original, Video):
-                seconds, tracks = _times_and_sound(self.original, self._rate if self._has_new_rate else None, stack)
+                timing = _times_and_sound(self.original, self._rate if self._has_new_rate else None, stack)
             first = stack.enter_context(av.open(str(segments[0]))).streams.video[0]
-            options: dict[str, Any] = {"format": self._format, "seconds": seconds, "sound": tracks, "copied": first}
+            options: dict[str, Any] = {"format": self._format, "copied": first, **timing}
             append = stack.enter_context(encoding(unfinished, self._rate, self._crf, generated=True, **options))
             for segment in track(segments, "joining segments", len(segments), unit="segment"):
                 with as_input_error(f"{segment} is damaged: remove its folder"), av.open(str(segment)) as container:
                     for packet in container.demux():
                         if packet.size:
                             append(packet)
-            if tracks and not partial:
+            if not partial and (tracks := timing.get("sound")):
                 tracks.write_until(inf)
 
 
@@ -305,10 +303,10 @@ def saving_images(
         yield rgb
 
 
-def _times_and_sound(original: Video, new_rate: Fraction | None, stack: ExitStack) -> tuple[list[float], Sound | None]:
-    """Returns the times of the frames in the new file.
+def _times_and_sound(original: Video, new_rate: Fraction | None, stack: ExitStack) -> dict[str, Any]:
+    """Returns the arguments of `encoding` for the times of the frames and for the sound.
 
-    They begin after 0 if the sound of the original begins earlier.
+    The times begin after 0 if the sound of the original begins earlier.
     """
     source = stack.enter_context(av.open(str(original.path.absolute())))
     starts = [
@@ -328,9 +326,10 @@ def _times_and_sound(original: Video, new_rate: Fraction | None, stack: ExitStac
                     f"the audio of {original.path} is left out, "
                     f"because {float(new_rate):g} frames/s change the length of the video"
                 )
-            return [], None
-        seconds = seconds[:1]
-    return seconds, Sound(original.path, source, start)
+            return {}
+        seconds = [seconds[0] + t / new_rate for t in range(len(seconds))]
+    tracks = Sound(original.path, source, start, clock_shifts=original.clock_shifts)
+    return {"seconds": seconds, "held": original.held, "sound": tracks}
 
 
 def checked_frames(frames: Iterable[np.ndarray]) -> Iterator[UInt8[np.ndarray, "h w 3"]]:
