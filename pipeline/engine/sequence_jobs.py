@@ -11,7 +11,7 @@ from pipeline.errors import InputError
 from pipeline.io import captions, manifest
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
-from pipeline.preprocessing.clips import filters, raw_files, splits
+from pipeline.preprocessing.clips import filters, raw_files, splits, telecine
 from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
 from pipeline.runtime.hashing import key_of
 
@@ -100,7 +100,9 @@ class SequenceJobs(JobKind):
             videos = {name: sequence.files[0] for name, sequence in self.sequences.items()}
             root = raw_files.root(paths.raw(source.path))
             rates = {name: sequence.parameters.get("frames_per_second") for name, sequence in self.sequences.items()}
-            captions.write(output, root, videos=videos, files=[*self.upstream.raw], rates=rates)
+            captions.write(
+                output, root, videos=videos, files=[*self.upstream.raw], rates=rates, find_cadence=telecine.find_cadence
+            )
             if not self.entry.captions.backend:
                 captions.warn_of_gaps(output)
 

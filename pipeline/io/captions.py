@@ -8,7 +8,7 @@ of a model for the other clips.
 
 import json
 from bisect import bisect_left
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from fractions import Fraction
 from pathlib import Path
 
@@ -19,7 +19,7 @@ from pipeline.errors import as_input_error, format_names
 from pipeline.io import folders, manifest, outputs, video, video_tables
 from pipeline.io.manifest import Row
 from pipeline.io.tables import as_one_line
-from pipeline.io.video.frame_rate import TIME_TOLERANCE
+from pipeline.io.video.frame_rate import TIME_TOLERANCE, Cadence
 from pipeline.io.video_tables import VideoSegment
 from pipeline.runtime.progress import notice
 from pipeline.runtime.text import read_text
@@ -47,11 +47,13 @@ def write(
     videos: Mapping[str, str],
     files: Sequence[str],
     rates: Mapping[str, float | None],
+    find_cadence: Callable[[Path], Cadence | None] = lambda path: None,
 ) -> None:
     """Writes the captions of the clips in the manifest, unless there are none.
 
     Takes the video of each sequence, and the files among which tables are looked for. All are in `root`.
     `rates`: the frame rate to which each sequence is converted, or None.
+    `find_cadence` returns the repeats that the clips of a video leave out.
     """
     scenes = video_tables.read(root, files).scenes
     clips: dict[str, list[Row]] = {}
@@ -61,7 +63,7 @@ def write(
     for sequence, file in videos.items():
         caption: Caption = _read_caption_file(root / file)
         if not caption and file in scenes and sequence in clips:
-            caption = _scene_captions(scenes[file], clips[sequence], root / file, rates[sequence])
+            caption = _scene_captions(scenes[file], clips[sequence], root / file, rates[sequence], find_cadence)
         if caption:
             captions[sequence] = caption
     with_scenes = {videos[name]: clips[name] for name, caption in captions.items() if not isinstance(caption, str)}
@@ -171,7 +173,11 @@ def _ends_before_a_scene(path: Path, scenes: Iterable[VideoSegment], clips: list
 
 
 def _scene_captions(
-    scenes: Mapping[VideoSegment, str], clips: list[Row], path: Path, frames_per_second: float | None
+    scenes: Mapping[VideoSegment, str],
+    clips: list[Row],
+    path: Path,
+    frames_per_second: float | None,
+    find_cadence: Callable[[Path], Cadence | None],
 ) -> Caption:
     """Returns the caption of a video from its scenes in a table. Opens the video only if the clips cannot tell."""
     if [*scenes] == [video_tables.WHOLE_VIDEO]:
@@ -183,7 +189,7 @@ def _scene_captions(
     # where each frame of the sequence is in the file, in each unit
     positions = {"seconds": np.arange(num_frames) / rate + TIME_TOLERANCE}
     if any(scene.unit == "frames" for scene in scenes):
-        positions["frames"] = video.numbers_in_file(path, frames_per_second)
+        positions["frames"] = video.numbers_in_file(path, frames_per_second, find_cadence(path))
     spans = []
     for scene, text in scenes.items():
         position = positions[scene.unit]

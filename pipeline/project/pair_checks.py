@@ -10,6 +10,7 @@ import numpy as np
 from pipeline.errors import InputError, format_names
 from pipeline.io import ffmpeg_commands, video
 from pipeline.io.images.reading import white_level
+from pipeline.preprocessing.clips import telecine
 from pipeline.preprocessing.clips.given_maps import GivenMap
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values, clip_stuck_pixels
 from pipeline.runtime.progress import track
@@ -95,7 +96,8 @@ def _open_target(given: GivenMap) -> tuple[MapFiles, Sequence[int]]:
     targets = MapFiles([given.root / file for file in given.sequence.files])
     if not targets.video:
         return targets, range(len(targets))
-    return targets, video.numbers_in_file(targets.files[0], given.sequence.parameters["frames_per_second"]).tolist()
+    path, rate = targets.files[0], given.sequence.parameters["frames_per_second"]
+    return targets, video.numbers_in_file(path, rate, telecine.find_cadence(path)).tolist()
 
 
 def require_wide_range(root: Path, targets: Sequence[Sequence[str]]) -> None:

@@ -8,7 +8,7 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.images import read_size
-from pipeline.preprocessing.clips import trimming
+from pipeline.preprocessing.clips import telecine, trimming
 from pipeline.preprocessing.clips.fit import crop_box
 from pipeline.preprocessing.clips.planning import TEST_CLIP, clips_of_sequence
 from pipeline.preprocessing.clips.sampled_search import frames_to_search
@@ -58,7 +58,8 @@ def _plan_sequence(sequence: SourceSequence, root: Path, entry: params.Entry) ->
     if not sequence.files:  # it is rendered
         num_frames, width, height = open_sequence(sequence, root).num_frames, 0, 0
     elif sequence.files[0].lower().endswith(VIDEOS):
-        properties = video.properties(root / sequence.files[0], sequence.parameters["frames_per_second"])
+        path = root / sequence.files[0]
+        properties = video.properties(path, sequence.parameters["frames_per_second"], telecine.find_cadence(path))
         num_frames, width, height = properties.num_frames, properties.width, properties.height
     else:
         num_frames = entry.clips.frames if sequence.is_still else len(sequence.files)

@@ -71,8 +71,7 @@ class FootageWriter:
             row["key"] = key_of({"item": self.made_by["key"], "clip": row["clip"], "video": video})
         upscaling = _upscaling(first, p, sequence.name, boxes[0] if boxes else None)
         row |= meter.statistics() | {"upscaling": round(upscaling, 3)}
-        has_repeats = repeat_counter.has_repeats()
-        return row | {"has_repeats": has_repeats, "labelled": labelled, "height": p.height, "width": p.width}
+        return row | {"labelled": labelled, "height": p.height, "width": p.width}
 
     def _store_frames(
         self, frames: Iterator[SourceFrame], row: Row, boxes: Sequence[Box] | None

@@ -16,7 +16,7 @@ from pipeline.io import manifest
 from pipeline.io.manifest import Row
 from pipeline.io.outputs import link_or_copy
 from pipeline.params.clips import is_turned
-from pipeline.preprocessing.clips import camera_moves, repeats, telecine
+from pipeline.preprocessing.clips import camera_moves
 from pipeline.preprocessing.clips.clip_writer import FootageWriter, Tap, clip_row
 from pipeline.preprocessing.clips.overlaps import NumberedFrames
 from pipeline.preprocessing.clips.parts import PART_FRAMES, divide
@@ -47,9 +47,7 @@ def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context:
         _write_tables(context.out, rows, _unused_rows(sequence, footage, planned, p) + left_out)
     else:
         frames = _read_planned(footage, planned, p)
-        rows = write_clips(sequence, footage, planned, out=context.out, p=p, made_by=context.made_by, frames=frames)
-    if sequence.kind in ("videos", "faceforensics") and sequence.files:
-        _warn_of_repeated_frames(sequence, root, footage, rows)
+        write_clips(sequence, footage, planned, out=context.out, p=p, made_by=context.made_by, frames=frames)
 
 
 def _write_in_parts(
@@ -60,12 +58,6 @@ def _write_in_parts(
     parts = _divide_into_parts(footage, planned)
     calls = [partial(_write_part, sequence, fields, clips, p, context.made_by) for fields, clips in parts]
     return _join_parts(context.in_parts(WRITING, calls), context.out)
-
-
-def _warn_of_repeated_frames(sequence: SourceSequence, root: Path, footage: Footage, rows: list[Row]) -> None:
-    has_pulldown = telecine.warn_of_pulldown(root, sequence.files[0])
-    if not has_pulldown and sequence.kind == "videos" and any(row["has_repeats"] for row in rows):
-        repeats.warn_of_padding(root / sequence.files[0], footage.frames_per_second)
 
 
 def write_clips(

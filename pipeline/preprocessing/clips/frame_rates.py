@@ -9,7 +9,7 @@ from pathlib import Path
 from pipeline.errors import BadFootage, InputError, format_names
 from pipeline.io import video
 from pipeline.io.video.frame_rate import MAX_SPEEDUP
-from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips import raw_files, telecine
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
 
 FASTEST = 31
@@ -52,7 +52,7 @@ def rate_to_use(paths: Sequence[Path], *, estimate: bool = False) -> float | Non
     Returns None if all videos have a similar, constant rate of at most FASTEST, and also if no candidate fits.
     Videos that cannot be read are ignored. `estimate`: trust their headers.
     """
-    probe = video.estimate_properties if estimate else video.properties
+    probe = video.estimate_properties if estimate else _properties
     readable = {}
     for path in paths:
         with suppress(BadFootage):
@@ -76,6 +76,14 @@ def rate_to_use(paths: Sequence[Path], *, estimate: bool = False) -> float | Non
                     probe(path, rate)  # raises if the video is too slow for this rate
             return rate
     return None
+
+
+def _properties(path: Path, frames_per_second: float | None = None) -> video.VideoProperties:
+    """Returns the properties of a video without its regular repeats. Raises BadFootage if it is too slow."""
+    found = video.properties(path, frames_per_second, telecine.find_cadence(path))
+    if frames_per_second and frames_per_second > Fraction(found.frames_per_second) * NEARLY_AS_FAST:
+        raise BadFootage(f"{path}: has fewer than {frames_per_second:g} different images a second")
+    return found
 
 
 def _reduced(rate: Fraction) -> Fraction:

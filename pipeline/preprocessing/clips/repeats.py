@@ -1,18 +1,13 @@
 """Finds clips that are frozen: a still picture, a recording that has stalled, or frames that are repeated."""
 
 from collections.abc import Iterable, Iterator
-from fractions import Fraction
-from itertools import islice, pairwise
-from pathlib import Path
 from typing import NamedTuple
 
 import cv2
 import numpy as np
 from jaxtyping import Bool, UInt8
 
-from pipeline.io import video
 from pipeline.preprocessing.clips.sources import SourceFrame
-from pipeline.runtime.progress import notice
 
 FOR_TRAINERS = 0.6
 """A value of `clips.max_repeated` that allows each picture to be shown twice."""
@@ -37,12 +32,6 @@ REPEAT = Difference(mean=0.4, local=8)
 """An encoder changes a repeated frame by less than this. The noise of a sensor has a higher mean."""
 DRIFT = Difference(mean=2, local=24)
 """If many such small changes add up to more than this, something moves slowly."""
-PADDING = Difference(mean=0.8, local=16)
-"""A repeat between moving frames changes more, because the encoder mixes them in."""
-PADDING_FRAMES = 75
-"""The search for regular repeats reads at most this many."""
-PADDING_PERIOD = 7
-"""A padded video has a repeat within this many frames. From 25 to 30 frames a second, every sixth is one."""
 
 
 class Repeats:
@@ -70,9 +59,6 @@ class Repeats:
             self._lengths += [1] * (self._lengths.pop() + 1)
         self._last = grey
 
-    def has_repeats(self) -> bool:
-        return max(self._lengths) > 1
-
     def frozen(self) -> Bool[np.ndarray, " t"]:
         return np.repeat(np.array(self._lengths) >= FROZEN_FRAMES, self._lengths)
 
@@ -84,40 +70,6 @@ class Repeats:
         if is_mostly_one or repeated > max_share * (frames - 1):
             return f"{repeated} of its {frames} frames repeat the one before"
         return ""
-
-
-class Padding(NamedTuple):
-    interval: float
-    """The mean number of frames from one image to the next."""
-    rate: float
-    """The highest frame rate that repeats no image."""
-
-
-def find_padding(path: Path) -> Padding | None:
-    """Finds regular repeats at the start of a video, as after a conversion to a higher rate."""
-    whole = video.Video(path, accurate=False)
-    greys = (cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY) for rgb in islice(whole, PADDING_FRAMES))
-    new_pictures = []
-    for t, (before, grey) in enumerate(pairwise(greys), start=1):
-        if not _are_alike(before, grey, PADDING):
-            new_pictures.append(t)
-        if len(new_pictures) == t == PADDING_PERIOD:
-            return None
-    if len(new_pictures) < 2 * PADDING_PERIOD:
-        return None
-    interval, first = np.polyfit(range(len(new_pictures)), new_pictures, 1)
-    is_regular = np.abs(first + interval * np.arange(len(new_pictures)) - new_pictures).max() < 1
-    without_repeats = whole.frames_per_second / int(np.diff(new_pictures).max())
-    return Padding(interval, float(without_repeats)) if is_regular and interval > 1 + 1 / PADDING_PERIOD else None
-
-
-def warn_of_padding(path: Path, used_rate: str) -> None:
-    if (padding := find_padding(path)) and Fraction(used_rate) > 1.01 * padding.rate:
-        images = video.Video(path, accurate=False).frames_per_second / padding.interval
-        notice(
-            f"warning: {path.name} has only {images:.0f} different images a second, "
-            f"so its clips repeat frames: set source.frames_per_second to {padding.rate:.5g} or less"
-        )
 
 
 def _are_alike(first: Grey, second: Grey, limit: Difference) -> bool:

@@ -1,11 +1,9 @@
 """Finds out what a folder of footage contains (videos, images, labels), and whether it has bars and fades."""
 
 import re
-from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import islice
-from math import ceil
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +17,7 @@ from pipeline.io.images.files import group_by_folder, subfolder
 from pipeline.io.video import frames as frames_of_video
 from pipeline.io.video.files import filter_videos
 from pipeline.params.file import Params
-from pipeline.preprocessing.clips import frame_rates, published_splits, raw_files, repeats, trimming
+from pipeline.preprocessing.clips import frame_rates, published_splits, raw_files, trimming
 from pipeline.preprocessing.clips.given_maps import finding
 from pipeline.preprocessing.clips.sources import SourceSequence, apolloscape, cityscapes, find_sequences, open_sequence
 from pipeline.preprocessing.clips.sources.frames import group_by_sequence
@@ -48,10 +46,6 @@ FEW_COLOURS_SHARE = 0.85
 """Those colours cover more than this share of the pixels that are not black."""
 
 OTHER_LABELS = re.compile(r"\.(json|xml)$|(^|/)labels/.*\.txt$", re.IGNORECASE)
-
-SAMPLED_FOR_REPEATS = 5
-DOUBLED = 1.9
-"""In frames for each image. With fewer, a rate without repeats would also drop many images."""
 
 FINDING_TITLE = "finding bars and fades"
 FEW_SEQUENCES = 3
@@ -287,24 +281,9 @@ def _video_source(
     may_sample = choices.min_videos_to_sample is not None and len(used) >= choices.min_videos_to_sample
     is_sampled = choices.for_diffusion or (may_sample and footage_sample.is_long(used))
     rate = choices.frames_per_second or frame_rates.rate_to_use(used, estimate=is_sampled)
-    if not (choices.frames_per_second or is_sampled):  # it reads all timestamps
-        rate = _without_repeats(rate, used)
     if missing := frame_rates.missing_rate_notice(used, choices.frames_per_second):
         notice(missing)
     return source.model_copy(update={"frames_per_second": rate, "single_pass": is_sampled, **split})
-
-
-def _without_repeats(rate: float | None, videos: list[Path]) -> float | None:
-    """Lowers the frame rate if most of a sample of the videos show each image at least twice."""
-    sample, rates = videos[:: ceil(len(videos) / SAMPLED_FOR_REPEATS) or 1], []
-    for path in sample:
-        with suppress(InputError):  # it is reported later
-            if (padding := repeats.find_padding(path)) and padding.interval > DOUBLED:
-                rates.append(padding.rate)
-    if 2 * len(rates) <= len(sample) or (rate and rate <= 1.01 * min(rates)):
-        return rate
-    notice(f"The videos repeat their images, so {min(rates):.5g} frames a second are used.")
-    return min(rates)
 
 
 def _relative_folder(folder: str, path: Path) -> str:

@@ -426,22 +426,21 @@ def test_narrow_16_bit_targets_get_commands_that_stretch_them(run_ffmpeg_lines):
     assert abs(cv2.imread("converted/test_B/s/0004.png", cv2.IMREAD_UNCHANGED) - expected).max() <= 2
 
 
-@pytest.mark.parametrize(
-    ("field", "options"), [("top", ",setfield=tff -flags +ildct+ilme"), ("bottom", ",setfield=prog")]
-)
-def test_telecine_gets_a_command_that_restores_the_film(field, options, run_ffmpeg_lines, capsys):
+def test_pulldown_is_undone_in_footage_that_is_added_later(run_ffmpeg_lines):
     texture = cv2.resize(np.random.default_rng(0).integers(40, 215, (8, 40), np.uint8), (320, 64))
     film = np.array([texture[:, 2 * t : 2 * t + 96] for t in range(80)])
     save("film", film)
-    run_ffmpeg_lines(
-        f"  ffmpeg -r 24 -i raw/film/%04d.png -vf format=yuv420p,telecine={field}{options} -crf 10 raw/a.mkv"
-    )
-    shutil.rmtree("raw/film")
+    Path("raw/film").rename("film")
+    run_ffmpeg_lines("  ffmpeg -r 24 -i film/%04d.png -vf format=yuv420p,negate,vflip raw/first.mkv")
     new("--task edges --quick")
+    run_ffmpeg_lines("  ffmpeg -r 24 -i film/%04d.png -vf format=yuv420p,telecine -crf 10 raw/later.mkv")
     run("clips")
-    run_ffmpeg_lines(capsys.readouterr().err)
-    restored = np.array([*video.frames(Path("converted/a.mkv"))], int)[..., 1]
-    assert abs(restored - film).mean(axis=(1, 2)).max() < 2
+    folder = Path("data/mine/clips")
+    rows = [row for row in manifest.read(folder) if row["sequence"] == "later"]
+    assert rows and {row["frames_per_second"] for row in rows} == {"24/1"}
+    for row in rows:
+        stored = arrays.reading(folder / row["clip"] / "frames.zip")["rgb"][:][..., 1].astype(int)
+        assert abs(stored - film[row["first_frame"] :][: len(stored)]).mean(axis=(1, 2)).max() < 2
 
 
 def test_inference_crops_footage_of_the_size_of_the_training():

@@ -12,6 +12,7 @@ from pipeline import paths, sample_world
 from pipeline.engine.trial import command as trial
 from pipeline.io import arrays, manifest, video
 from pipeline.preprocessing.clips.camera_moves import camera_move
+from pipeline.preprocessing.clips.sources import find_sequences, open_sequence
 from pipeline.preprocessing.clips.sources.cityscapes import DEMO
 from pipeline.preprocessing.segmenter.labelled_frames import labelled_frames
 from tests.conftest import IN_PROCESS, change_params
@@ -215,7 +216,9 @@ def test_a_trial_checks_the_instance_backend_although_the_stills_keep_their_grou
     assert "agrees with the ground truth" in str(verdict)
 
 
-def test_new_halves_a_doubled_frame_rate():
+def test_a_doubled_frame_rate_is_halved():
     RAW.mkdir(exist_ok=True)
     video.write_mp4(RAW / "a.mp4", [scene("a", t // 2) for t in range(60)], "30/1", 10)
-    assert new("--task edges --quick").source.frames_per_second == 15
+    source = new("--task edges --quick").source
+    footage = open_sequence(find_sequences(source, ["a.mp4"])[0], RAW)
+    assert (footage.num_frames, footage.frames_per_second) == (30, "15/1")

@@ -12,6 +12,7 @@ from pipeline.errors import InputError, with_unit
 from pipeline.io import folders, images, video
 from pipeline.params.clips import has_similar_shape
 from pipeline.params.extra_maps import INPUT
+from pipeline.preprocessing.clips import telecine
 from pipeline.preprocessing.clips.given_maps.frame_names import numbers_of_maps
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values
 from pipeline.preprocessing.clips.sources import VIDEOS, SourceSequence
@@ -111,13 +112,15 @@ def _pair_cached(
     match_in_order = _match_input if is_input else _match_in_order
     numbers: Sequence[int | None]
     if path.name.lower().endswith(VIDEOS):
-        footage = video.Video(path)
+        footage, cadence = video.Video(path), telecine.find_cadence(path)
+        if cadence and cadence.pulldown and maps.video:  # their fields must be matched too
+            maps = MapFiles(maps.files, layer, pulldown=telecine.field_order(maps.files[0]))
         size = footage.size
         by_time = _match_by_time(maps.video, footage) if maps.video and len(maps) != len(footage) else []
         if is_input and maps.video and not by_time and len(maps) != len(footage):
             _require_same_rate(maps.video, footage, files[0])
         in_file = by_time or match_in_order(maps, len(footage), path.name)
-        numbers = [in_file[t] for t in video.numbers_in_file(path, rate)]
+        numbers = [in_file[t] for t in video.numbers_in_file(path, rate, cadence)]
     else:
         size = images.read_size(path)
         if len(files) > 1:

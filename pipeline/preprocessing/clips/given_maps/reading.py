@@ -39,10 +39,16 @@ class _ExactVideo(video.Video):
 class MapFiles:
     """The files of one map of a sequence. Its length is the number of frames in them."""
 
-    def __init__(self, files: Sequence[Path], layer: str | None = None, *, is_video: bool = False) -> None:
-        """Opens the files. `layer`: see `array_files.read`. `is_video`: also if the ending is unusual, like .gif."""
+    def __init__(
+        self, files: Sequence[Path], layer: str | None = None, *, is_video: bool = False, pulldown: str | None = None
+    ) -> None:
+        """Opens the files. `layer`: see `array_files.read`. `is_video`: also if the ending is unusual, like .gif.
+
+        `pulldown`: see `Video`.
+        """
         self.files, self.layer = files, layer
-        self.video = _ExactVideo(files[0]) if is_video or files[0].name.lower().endswith(VIDEOS) else None
+        is_video = is_video or files[0].name.lower().endswith(VIDEOS)
+        self.video = _ExactVideo(files[0], pulldown=pulldown) if is_video else None
         self._array = None
         if len(files) == 1 and files[0].suffix.lower() in array_files.ARRAYS:
             self._array = np.atleast_1d(array_files.read(files[0]))

@@ -15,6 +15,7 @@ from pipeline.io import folders, patterns, video, video_tables
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.display import DisplayProperties
 from pipeline.io.video.files import filter_videos
+from pipeline.io.video.frame_rate import Cadence
 from pipeline.io.video.yuv420 import Yuv420
 from pipeline.params.own_files import ALL_FILES
 from pipeline.preprocessing.clips import (
@@ -25,6 +26,7 @@ from pipeline.preprocessing.clips import (
     sampled_search,
     shots,
     splits,
+    telecine,
     trimming,
 )
 from pipeline.preprocessing.clips.fit import covering_size, fit
@@ -81,15 +83,18 @@ def open_sequence(
     sequence: SourceSequence, root: Path, in_parts: InParts | None = None, p: params.Clips | None = None
 ) -> Footage:
     path, frames_per_second = root / sequence.files[0], sequence.parameters["frames_per_second"]
-    properties = video.properties(path, frames_per_second)
-    pictures = partial(video.frames, path, frames_per_second)
+    cadence = telecine.find_cadence(path)
+    properties = video.properties(path, frames_per_second, cadence)
+    pictures = partial(video.frames, path, frames_per_second, cadence=cadence)
     stated = sequence.parameters.get("stated_rate")
+    if stated and cadence:
+        stated /= cadence.interval
     whole = Footage(
         (SourceFrame(rgb) for rgb in pictures()),
         properties.num_frames,
         format_rate(stated) if stated else properties.frames_per_second,
         pictures=pictures,
-        pictures_at=partial(video.frames_at, path, frames_per_second),
+        pictures_at=partial(video.frames_at, path, frames_per_second, cadence=cadence),
     )
     whole = first_frames(whole, sequence.max_frames)
     return _open_with_transitions(whole, sequence, properties, path, in_parts, p)
@@ -112,6 +117,7 @@ class VideoReader:
     frames_per_second: float | None
     jumps: bool
     """Whether it jumps to the frames. Otherwise, it decodes the video from its start."""
+    cadence: Cadence | None = None
 
     def pictures(self, numbers: Sequence[int]) -> Iterator[Picture]:
         """Yields the frames for the search for shots, with the faster conversion of colours."""
@@ -138,7 +144,8 @@ class VideoReader:
                 yield fit(SourceFrame(display.rgb(frame)), box, *size)
 
     def _decode(self, numbers: Sequence[int]) -> Iterator[tuple[Any, DisplayProperties]]:
-        return trimming_heap(video.decoded_at(self.path, self.frames_per_second, numbers, jumps=self.jumps))
+        decoded = video.decoded_at(self.path, self.frames_per_second, numbers, jumps=self.jumps, cadence=self.cadence)
+        return trimming_heap(decoded)
 
 
 def _open_with_transitions(
@@ -154,10 +161,12 @@ def _open_with_transitions(
     is_long = len(parts.divide(range(whole.num_frames))) > 1
     in_parts = in_parts if is_long else None  # subjobs would cost more than they save
     uses_little = p is not None and _uses_little(whole, sequence, p)
-    jumps = (is_long or uses_little) and video.Video(path).allows_exact_jumps()
+    cadence = telecine.find_cadence(path)
+    pulldown = cadence.pulldown if cadence else None
+    jumps = (is_long or uses_little) and video.Video(path, pulldown=pulldown).allows_exact_jumps()
     if jumps:
         next(whole.pictures())  # prints the notices about the frame rate
-    reader = VideoReader(path, values["frames_per_second"], jumps)
+    reader = VideoReader(path, values["frames_per_second"], jumps, cadence)
     search = shots.ShotSearch.of(sequence, reader.pictures, whole.num_frames)
     search = replace(search, clip_size=_shrunk_size(sequence, properties, p))
     keep_usable = partial(_keep_usable_frames, whole, sequence, properties)

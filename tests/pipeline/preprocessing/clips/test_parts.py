@@ -1,6 +1,5 @@
 """The transitions of videos are in no clip, and their parts give the clips of one job."""
 
-import re
 import shlex
 from dataclasses import replace
 from fractions import Fraction
@@ -194,15 +193,14 @@ def test_fast_motion_is_not_taken_for_two_shots(tmp_path, shared_data, shot):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("rate", "advice"), [(30, None), (24, 15), (12, 10)])
-def test_a_padded_frame_rate_is_named(project, capsys, rate, advice):
+@pytest.mark.parametrize("rate", [30, 24, 12])
+def test_a_padded_frame_rate_is_undone(project, rate):
     Path("raw").mkdir()
     pictures = scene(2, 64, 2)
     video.write_mp4(Path(f"raw/{rate}.mp4"), [pictures[t * rate // 30] for t in range(4, 64)], "30/1", 10)
     add_film()
     compute_clips()
-    said = re.findall(r"has only (\d+) different .* source.frames_per_second to (\d+)", capsys.readouterr().err)
-    assert said == ([(str(rate), str(advice))] if advice else [])
+    assert {row["frames_per_second"] for row in manifest.read(Path("data/film/clips"))} == {f"{min(rate, 16)}/1"}
 
 
 @pytest.mark.slow
