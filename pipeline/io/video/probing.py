@@ -1,6 +1,6 @@
 """Finds the size, length and frame rate of a video, and samples its frames, without decoding all of it."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from fractions import Fraction
@@ -41,12 +41,14 @@ class VideoProperties:
         return f"{self.width}x{self.height} at {float(Fraction(self.frames_per_second)):.4g} frames/s"
 
 
-def properties(path: Path, frames_per_second: float | None = None) -> VideoProperties:
+def properties(
+    path: Path, frames_per_second: float | None = None, cadence: frame_rate.Cadence | None = None
+) -> VideoProperties:
     """Returns the properties of the video that `reading.frames` yields. Decodes only the first frame."""
     times = decoding.read_times(path)
     with decoding.open_video(path) as (container, stream):
         first = decoding.first_frame(path, decoding.decode(container, stream))
-        selected = frame_rate.select(path, times, frames_per_second, first)
+        selected = frame_rate.select(path, times, frames_per_second, first, cadence=cadence)
         height, width = DisplayProperties.from_stream(first, stream).size
     rate = f"{selected.rate.numerator}/{selected.rate.denominator}"
     return VideoProperties(sum(selected.copies), height, width, rate, selected.rate_varies, selected.in_gaps)
@@ -92,18 +94,6 @@ def header_rate(path: Path) -> float | None:
         return float(stream.guessed_rate or stream.average_rate or 0)
 
 
-def keeps_size(path: Path, seconds: Iterable[float]) -> bool:
-    """Returns whether the keyframes before these times have the size of the first frame. Ends early at any damage."""
-    with suppress(BadFootage), decoding.open_video(path) as (container, stream):
-        first = decoding.first_frame(path, decoding.decode(container, stream))
-        for time in seconds:
-            container.seek(round(((first.time or 0) + time) / stream.time_base), stream=stream)
-            keyframe = next(decoding.decode(container, stream), first)
-            if (keyframe.width, keyframe.height) != (first.width, first.height):
-                return False
-    return True
-
-
 def excerpt(path: Path, position: float, length: int, *, most_skipped: int = 0) -> Iterator[Picture]:
     """Yields up to `length` frames from about `position`, a share of the duration. Ends early at any damage.
 
@@ -115,9 +105,8 @@ def excerpt(path: Path, position: float, length: int, *, most_skipped: int = 0) 
         container.seek(start)
         later = (
             frame
-            for t, frame in enumerate(decoding.decode(container, stream))
+            for t, frame in enumerate(decoding.decode(container, stream, display))
             if t >= most_skipped or (frame.time or 0) >= start / av.time_base
         )
         for frame in islice(later, length):
-            if (frame.height, frame.width) == (display.height, display.width):
-                yield display.rgb(frame, accurate=False)
+            yield display.rgb(frame, accurate=False)

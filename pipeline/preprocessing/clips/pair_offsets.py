@@ -11,6 +11,7 @@ from pipeline import params
 from pipeline.errors import InputError, with_unit
 from pipeline.io import video
 from pipeline.params.extra_maps import INPUT
+from pipeline.preprocessing.clips import telecine
 from pipeline.preprocessing.clips.given_maps import GivenMap
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values
 from pipeline.preprocessing.clips.sources import SourceSequence
@@ -62,4 +63,5 @@ def _open_target(given: GivenMap) -> tuple[MapFiles, Sequence[int]]:
     targets = MapFiles([given.root / file for file in given.sequence.files])
     if not targets.video:
         return targets, range(len(targets))
-    return targets, video.numbers_in_file(targets.files[0], given.sequence.parameters["frames_per_second"]).tolist()
+    path, rate = targets.files[0], given.sequence.parameters["frames_per_second"]
+    return targets, video.numbers_in_file(path, rate, telecine.find_cadence(path)).tolist()

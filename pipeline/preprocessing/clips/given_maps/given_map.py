@@ -12,11 +12,15 @@ from pipeline import params, sample_world
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resize_channels
+from pipeline.preprocessing.clips import telecine
 from pipeline.preprocessing.clips.fit import SAME_ASPECT, crop_box, cropped_share, fit_map, fit_smoothly
 from pipeline.preprocessing.clips.given_maps.paired_maps import PairedMaps, pair_with_frames
 from pipeline.preprocessing.clips.given_maps.reading import Values, clip_stuck_pixels
 from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.vision.boxes import Box
+
+WITHOUT_REPEATS = 3
+"""From this version on, the stage `clips` undoes pulldown and padding, which renumbers the frames."""
 
 
 @dataclass(frozen=True)
@@ -47,6 +51,12 @@ class GivenMap:
 
         The backend `given` documents the options.
         """
+        has_repeats = clip.attributes.get("versions", {}).get("stage", 1) < WITHOUT_REPEATS
+        if has_repeats and self.sequence.kind == "videos" and telecine.find_cadence(self.root / self.sequence.files[0]):
+            raise InputError(
+                f"the clips of {self.sequence.name} still have the repeated frames of their video, so {self.name} "
+                "cannot be paired with them: run the dataset with `--recompute clips`"
+            )
         first = clip.attributes["first_frame"]
         frames = range(first, first + len(clip["rgb"]))
         sequence = replace(self.sequence, parameters=self.sequence.parameters | clip.attributes.get("aligned", {}))
