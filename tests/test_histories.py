@@ -36,7 +36,7 @@ STREET = SMOKE | {
     "source": SMOKE["source"] | {"train_clips": 1, "train_frames": 4, "test_frames": 4, "strides": [1]},
     "clips": SMOKE["clips"] | {"frames": 4},
     "segmentation_model": SMOKE["segmentation_model"] | {"steps": 1, "label_every": 2},
-    "segmentation": {"weights_from": "x"},
+    "segmentation": SMOKE["segmentation"] | {"weights_from": "x"},
     "instances": {"backend": None},
     "optical_flow": {"strides": [1]},
     "edges": {"backend": "edges.py"},

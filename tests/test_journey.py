@@ -106,6 +106,11 @@ def test_edited_code_and_raised_versions_run_their_stage(project):
                 "python", "-c", "from pipeline.engine.cache.release_hashes import table; print(table())"
             )
             (project.root / "pipeline/runtime/released.csv").write_text(table)
+            refusal = project.run("dvc", "repro", "optical_flow@smoke", succeeds=False)
+            assert "gives other results in this release" in refusal and "--recompute optical_flow" in refusal
+            change_params(
+                project.root / "params.yaml", {"datasets": {"smoke": {"recompute": {"optical_flow": len(new)}}}}
+            )
         printed = project.run("dvc", "repro", "optical_flow@smoke")
         assert counts(printed, "optical_flow") == (3, 0)
     assert started(printed) == ["scan", "optical_flow"]

@@ -62,6 +62,8 @@ ENCODED = 2.0
 """The same for video files, in which one different pixel changes the noise of the compression everywhere."""
 TINY_NETWORKS = 5.0
 """Trainings may differ this many times as much: their networks of 4 channels amplify rounding errors."""
+LAST_FLOW_LOSS = 15.0
+"""The same for the training of `base`. On another processor, its one optical flow loss differs by 2.2 %."""
 OPENCV_4_FLOW = 4.0
 """The same for optical flow that was stored with OpenCV 4. That rounds positions to 1/32 pixel when it warps."""
 EXPORTS = unpacked("exports")
@@ -120,6 +122,8 @@ def test_results_are_those_of_the_same_version(project, stored, stage):
         computed |= {place / file.relative_to(out): file for file in out.rglob("*")}
     is_training = stage in ("train", "train_image_generator")
     slack = TINY_NETWORKS if is_training and stored != STREETS else 1.0
+    if (stored, stage) == (BASE, "train"):
+        slack = LAST_FLOW_LOSS
     if stage == "optical_flow" and stored.release.startswith("0."):
         slack = OPENCV_4_FLOW
     written_by_runner = [paths.manifest(folder), folder / captions.FILE, folder / paths.EXTRA_MAPS]
