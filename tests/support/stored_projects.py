@@ -76,11 +76,11 @@ def versions_in(project: Path) -> dict[str, int]:
 
 STREETS = Stored("small", release="0.1.0", project="")
 VIDEO = Stored("video", last_stage="train", release="0.12.0", project="")
-BASE, DRIVE, LABELLED = map(Stored, ("base", "drive", "labelled"))
+BASE, DRIVE, LABELLED = Stored("base"), Stored("drive"), Stored("labelled", last_stage="synthesize")
 FILM, RANKS = Stored("film", last_stage="dataset"), Stored("ranks", last_stage="train")
 CUSTOM, TYPED = (Stored(name, last_stage="synthesize") for name in ("custom", "typed"))
 TUNED, BEGUN = Stored("tuned", None, "dataset", project="base"), Stored("begun", None, "dataset", project="typed")
-EDIT, PLACE = Stored("layers", "edit"), Stored("street", "place", "synthesize")
+EDIT, PLACE = Stored("layers", "edit", "synthesize"), Stored("street", "place", "synthesize")
 PORTRAIT = Stored("portrait", "portrait", "synthesize")
 STORED = [STREETS, VIDEO, BASE, DRIVE, FILM, LABELLED, CUSTOM, RANKS, TYPED, EDIT, PLACE, PORTRAIT]
 

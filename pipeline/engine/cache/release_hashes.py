@@ -19,7 +19,6 @@ CHECKED = {
     "edges_face_landmarks",
     "extra_maps_given",
     "instances_components",
-    "instances_given",
     "optical_flow_opencv_dis",
     "segmentation_given",
     "segmentation_trained",
