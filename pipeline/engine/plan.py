@@ -1,6 +1,6 @@
 """Plans the jobs of a stage, for a run, a dry run and a trial alike. job_kinds.py has what differs between stages."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import cached_property
@@ -101,8 +101,11 @@ class StagePlan:
         return ModelRecord.of_training(self.keys, self.inputs[manifest.WHOLE], self.kind.upstream)
 
 
-def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> StagePlan:
-    """Plans a stage from the outputs of earlier ones, and from the last scan. Raises InputError if it cannot run."""
+def plan(stage: Stage, dataset: str, all_params: Params, store: Store, *, without: Collection[str] = ()) -> StagePlan:
+    """Plans a stage from the outputs of earlier ones, and from the last scan. Raises InputError if it cannot run.
+
+    `without`: the clips to leave out.
+    """
     all_params.require(dataset)
     for name in stage.models(all_params.entry(dataset)):  # plain `dvc repro` does not know that it needs them
         training = plan(STAGES[name], dataset, all_params, store)
@@ -114,6 +117,8 @@ def plan(stage: Stage, dataset: str, all_params: Params, store: Store) -> StageP
     if stage.needs_tests:  # before an error asks for a training, which would not help
         _check_test_clips(stage, dataset, manifest.clips(paths.stage(dataset, "clips")))
     upstream = Upstream.read(stage, dataset, input_folders(stage, dataset, all_params))
+    for rows in upstream.manifests.values() if without else ():
+        rows[:] = [row for row in rows if row["clip"].rpartition("/")[2] not in without]
     if job_kind(stage).reads_raw_files and params.raw_path(all_params.entry(dataset).source):
         upstream = replace(upstream, raw=_raw_hashes(dataset))
     return StagePlan(keys_for(stage, dataset, all_params, store), upstream)

@@ -7,16 +7,19 @@ from typing import Any
 
 from pipeline import params, paths
 from pipeline.engine import extra_maps
+from pipeline.engine.cache import adopted
 from pipeline.engine.checks import duplicates, file_roles, sequence_checks, split_leaks
 from pipeline.engine.job_interface import Inputs, JobKind
 from pipeline.errors import InputError
-from pipeline.io import captions, manifest
+from pipeline.io import arrays, captions, manifest
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
+from pipeline.io.video.frame_rate import Cadence
 from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.clips import filters, raw_files, splits, telecine
 from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
 from pipeline.runtime.hashing import key_of
+from pipeline.runtime.progress import notice
 
 
 def footage_hash(inputs: Inputs) -> str:
@@ -102,7 +105,10 @@ class SequenceJobs(JobKind):
         kept = filters.apply(rows, self.entry.clips.filters)
         must_move = isinstance(self.entry.source, params.Videos | params.Frames) and not self.entry.pose.backend
         if must_move and (problem := filters.still_tests(kept)):  # people and faces may rest
-            raise InputError(problem)
+            tested = {row["item_key"] for row in kept if row["split"] == "test"}
+            if not tested <= {row.stored_key for row in adopted.read(self.dataset)}:  # an update stops no dataset
+                raise InputError(problem)
+            notice(f"warning: {problem}")
         return kept
 
     def add_files(self, output: Path) -> None:
@@ -111,8 +117,14 @@ class SequenceJobs(JobKind):
             videos = {name: sequence.files[0] for name, sequence in self.sequences.items()}
             root = raw_files.root(paths.raw(source.path))
             rates = {name: sequence.parameters.get("frames_per_second") for name, sequence in self.sequences.items()}
+            clips = {root / videos[row["sequence"]]: output / row["clip"] for row in manifest.clips(output)}
+
+            def find_cadence(path: Path) -> Cadence | None:
+                is_undone = telecine.is_undone_in(arrays.reading(clips[path] / "frames.zip"))
+                return telecine.find_cadence(path) if is_undone else None
+
             captions.write(
-                output, root, videos=videos, files=[*self.upstream.raw], rates=rates, find_cadence=telecine.find_cadence
+                output, root, videos=videos, files=[*self.upstream.raw], rates=rates, find_cadence=find_cadence
             )
             if not self.entry.captions.backend:
                 captions.warn_of_gaps(output)

@@ -66,7 +66,9 @@ def readings(text: str, *, strict: bool = False) -> dict[str, Iterator[list[str]
 
 def cells(text: str) -> list[list[str]]:
     """Returns the rows of a table whose columns are unknown, by the delimiter that divides most of them."""
-    return max((list(rows) for rows in readings(text).values()), key=lambda rows: sum(len(row) > 1 for row in rows))
+    divided = {delimiter: list(rows) for delimiter, rows in readings(text).items()}
+    # With semicolons or tabs in as many rows, the commas are decimal ones.
+    return divided[max(divided, key=lambda one: (sum(len(row) > 1 for row in divided[one]), one != ","))]
 
 
 def _as_rows(path: Path, lines: list[list[str]], layout: Collection[str]) -> list[dict[str, str]]:

@@ -6,14 +6,15 @@ Each stage is planned with the settings of its record. So a result whose entry h
 import json
 from collections.abc import Iterator
 from contextlib import suppress
-from itertools import chain
+from itertools import chain, combinations
 from typing import Any
 
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.engine.cache import adopted, stage_outputs
 from pipeline.engine.cache.adopted import Adoption
 from pipeline.engine.cache.records import RunRecord, locked_versions
 from pipeline.engine.cache.training_keys import TrainingKeys
+from pipeline.engine.declaration import Stage
 from pipeline.engine.plan import StagePlan, plan
 from pipeline.engine.sequence_jobs import footage_hash
 from pipeline.engine.stages import STAGES
@@ -22,10 +23,15 @@ from pipeline.engine.unused_stages import is_unused
 from pipeline.errors import InputError
 from pipeline.io import arrays, dvc_lock, manifest
 from pipeline.io.recording import recording_files
+from pipeline.io.split_table import read_index
 from pipeline.io.store import Store
+from pipeline.params import earlier
 from pipeline.params.file import Params
 from pipeline.project import earlier_trainings
 from pipeline.runtime.hashing import key_of
+
+Rows = list[Adoption] | None
+"""None if an output cannot be adopted."""
 
 
 def adopt(dataset: str, all_params: Params) -> set[Target]:
@@ -39,17 +45,52 @@ def adopt(dataset: str, all_params: Params) -> set[Target]:
         if not last or ("cache_keys" in versions and not has_older_clips):
             continue
         recompute = entry.recompute | {stage.name: last.recompute}
-        entry, found = entry.model_copy(update=last.sections(entry) | {"recompute": recompute}), None
-        with suppress(InputError):  # a file is missing, which the next run reports
-            if manifest.read(paths.stage(dataset, stage.name)):
-                found = _of_output(plan(stage, dataset, all_params.with_entry(dataset, entry), store), last)
-            else:  # the dataset does not use the stage
-                found = []
+        entry = entry.model_copy(update=last.sections(entry) | {"recompute": recompute})
+        found = (_of_clips if stage.per == "sequence" else _of_stage)(stage, dataset, all_params, entry, last)
         if found is None:
             left.add(Target(stage.name, dataset))
         if found or paths.manifest(paths.stage(dataset, "clips")).is_file():  # its table lets the dataset run again
             adopted.add(dataset, found or [])
     return left
+
+
+def _of_clips(stage: Stage, dataset: str, all_params: Params, entry: params.Entry, last: RunRecord) -> Rows:
+    """Also adopts the clips for an entry that names the old defaults, and for a source that has been corrected."""
+
+    def with_source(source: params.Source) -> Rows:
+        return _of_stage(stage, dataset, all_params, entry.model_copy(update={"source": source}), last)
+
+    found = with_source(entry.source) or with_source(all_params.entry(dataset).source)
+    unnamed = {*earlier.FOR_NEW_FOOTAGE} & type(entry.source).model_fields.keys() - entry.source.model_fields_set
+    for names in (names for count in (1, 2) for names in combinations(sorted(unnamed), count)):
+        if found and "cache_keys" not in last.versions:
+            named = with_source(entry.source.model_copy(update=dict.fromkeys(names, False)))
+            found += [row for row in named or () if row.key and row.stored_key]
+    return found
+
+
+def _of_stage(stage: Stage, dataset: str, all_params: Params, entry: params.Entry, last: RunRecord) -> Rows:
+    with suppress(InputError):  # a file is missing, which the next run reports
+        if not manifest.read(paths.stage(dataset, stage.name)):  # the dataset does not use the stage
+            return []
+        all_params, unseen = all_params.with_entry(dataset, entry), _unseen_clips(stage, dataset)
+        if unseen and last.inputs is not None:
+            with suppress(InputError):
+                if found := _of_output(plan(stage, dataset, all_params, Store(paths.store()), without=unseen), last):
+                    return found
+        return _of_output(plan(stage, dataset, all_params, Store(paths.store())), last)
+    return None
+
+
+def _unseen_clips(stage: Stage, dataset: str) -> set[str]:
+    """Returns the clips that were cut after the stage ran, as if a run has ended early. Of `dataset`, the tests."""
+    folder, rows = paths.stage(dataset, stage.name), manifest.clips(paths.stage(dataset, "clips"))
+    if stage.is_index:
+        return {row["clip"] for row in rows if row["split"] == "test"} - {*read_index(folder, "test").get("clip", ())}
+    seen = {name.rpartition("/")[2] for name in manifest.keys(folder)}
+    return (
+        {row["clip"] for row in rows if row["split"] in stage.splits} - seen if stage.per in ("clip", "map") else set()
+    )
 
 
 def adopt_unfinished(dataset: str, all_params: Params) -> None:
@@ -65,7 +106,7 @@ def adopt_unfinished(dataset: str, all_params: Params) -> None:
                     adopted.add(dataset, [Adoption(_key(planned, name), finished)])
 
 
-def _of_output(planned: StagePlan, last: RunRecord) -> list[Adoption] | None:
+def _of_output(planned: StagePlan, last: RunRecord) -> Rows:
     """Returns None if the output was made from other files, code or inputs, or by another version of its stage."""
     keys = planned.keys
     folder = paths.stage(keys.dataset, keys.stage.name)
@@ -115,9 +156,10 @@ def _of_sequences(planned: StagePlan, last: RunRecord) -> Iterator[Adoption]:
             known.add(name := old["name"])
             # The later stages of an edit read the footage again, which they do in today's way.
             if _is_same_sequence(old, planned.inputs.get(name)) and not (faults and keys.entry.application == "edit"):
-                yield Adoption(_key(planned, name), key, ";".join(faults))
+                is_private = faults or attributes["source_kind"] in ("videos", "faceforensics", "edit")
+                yield Adoption(_key(planned, name), key, ";".join(faults), name if is_private else "")
             elif raw.issuperset(chain(old["files"], *map(dict.values, old["truth"].values()))):
-                yield Adoption("", key)
+                yield Adoption("", key, sequence=name)
         elif rows:
             raise InputError(f"{folder} is incomplete")
     for row in manifest.read_left_out(folder):
@@ -128,7 +170,7 @@ def _of_sequences(planned: StagePlan, last: RunRecord) -> Iterator[Adoption]:
                 yield Adoption(_key(planned, name), row["item_key"])
     locked = stage_outputs.lock_entry(keys.stage, keys.dataset)
     if locked and not dvc_lock.has_other_inputs(locked):
-        yield from (Adoption(_key(planned, name), "") for name in planned.inputs.keys() - known)
+        yield from (Adoption(_key(planned, name), "", sequence=name) for name in planned.inputs.keys() - known)
 
 
 def _is_same_sequence(old: dict[str, Any], now: dict[str, Any] | None) -> bool:

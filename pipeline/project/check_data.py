@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from pipeline import params, paths
 from pipeline.engine import absent_footage, extra_maps, raw_scan
+from pipeline.engine.cache import adopted, stage_outputs
 from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
 from pipeline.engine.needed_weights import section_names
 from pipeline.engine.stages import STAGES
@@ -98,11 +99,13 @@ def _check_files(dataset: str, all_params: Params, *, backends: bool) -> int:
     sequence_checks.check_sequences(sequences, dataset, all_params)
     _print_lines(split_warnings(dataset, entry, sequences, list(sizes)))
     _print_lines(split_leaks.warnings(dataset, entry.source, with_copies, hashes))
-    _print_lines(
-        pair_checks.alignment_warnings(
-            [files for (name, _), files in given.items() if name == INPUT], getattr(entry.source, "offsets", ())
-        )
-    )
+    stored = {row.stored_key for row in adopted.read(dataset)}
+    rows = stage_outputs.read_rows(paths.stage(dataset, "clips")) if stored else None
+    fixed = {
+        *getattr(entry.source, "offsets", ()),
+        *(row["sequence"] for row in rows or () if row["item_key"] in stored),
+    }
+    _print_lines(pair_checks.alignment_warnings([files for (name, _), files in given.items() if name == INPUT], fixed))
     if backends and found.usable and check_backends.run(dataset, all_params, list(sizes), found.usable).show():
         return 1
     return 1 if found.problems else 0

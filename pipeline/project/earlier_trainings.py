@@ -53,6 +53,8 @@ MOST_THREADS = 64
 def move(keys: TrainingKeys, inputs: Inputs) -> str | None:
     """Moves the work folder and the phases of a job. Returns its earlier key if it is finished."""
     store, key, stage = keys.store, keys.choose(inputs), keys.stage
+    if stage.version > 1:  # those releases had only version 1
+        return None
     fields = {name: value for name, value in keys.key_fields(inputs).items() if name != "versions"}
     fields |= {"code": CODE[stage.name], "libraries": LIBRARIES | ({"av": "18.1.0"} if stage.name == "methods" else {})}
     if stage.caches_phases:

@@ -41,7 +41,7 @@ def _without_stacks(inputs: Sequence[GivenMap]) -> list[GivenMap]:
 def alignment_warnings(inputs: Sequence[GivenMap], fixed: Collection[str] = ()) -> Iterator[str]:
     """Yields a warning for a sample of identical pairs, different views, and wrong offsets in time.
 
-    `fixed`: the sequences in `source.offsets`. The stage `clips` aligns all others.
+    `fixed`: the sequences in `source.offsets`, or with adopted clips. The stage `clips` aligns all others.
     Raises InputError if all are identical.
     """
     sample = _evenly_spaced(_without_stacks(inputs))

@@ -4,6 +4,7 @@ import re
 import shutil
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -12,7 +13,7 @@ from flows import driver, environment, recomputing, run, update
 from flows.dvc_records import Recorder
 from pipeline import params, paths
 from pipeline.__main__ import main
-from pipeline.engine.cache import adopted
+from pipeline.engine.cache import adopted, stage_outputs
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError
@@ -26,6 +27,7 @@ from tests.support.stored_projects import (
     BASE,
     CUSTOM,
     DRIVE,
+    LABELLED,
     STORED,
     STREETS,
     TYPED,
@@ -195,15 +197,59 @@ def test_a_new_test_video_keeps_the_model_under_dvc_and_recomputing_ends_the_ado
     assert not {row["key"] for row in clips} & {*manifest.keys(paths.stage("typed", "clips")).values()}
 
 
-def test_a_copy_of_an_entry_shares_its_adopted_results():
-    open_copy(TYPED)
-    text = paths.PARAMS.read_text().replace("  typed:\n", "  typed: &typed\n")
-    paths.PARAMS.write_text(text.replace("\nmachine:", "\n  heir: {<<: *typed}\nmachine:"))
-    main(["scan", "typed"])
-    assert [name for name, step in outdated("heir").items() if step.missing] == ["dataset"]  # only an index
-    before = load(paths.PARAMS).entry("typed")
+@pytest.mark.parametrize(("stored", "first"), [(LABELLED, "dataset"), (TYPED, "clips")], ids=["images", "videos"])
+def test_a_copy_of_an_entry_shares_its_adopted_results_but_reads_videos_again(stored, first):
+    open_copy(stored)
+    text = paths.PARAMS.read_text().replace(f"  {stored.name}:\n", f"  {stored.name}: &original\n", 1)
+    paths.PARAMS.write_text(text.replace("\nmachine:", "\n  heir: {<<: *original}\nmachine:"))
+    main(["scan", stored.name])
+    assert next(name for name, step in outdated("heir").items() if step.missing) == first  # `dataset` is an index
+    before = load(paths.PARAMS).entry(stored.name)
     recomputing.save_request("clips", [Target("clips", "heir")])
-    assert load(paths.PARAMS).entry("typed") == before != load(paths.PARAMS).entry("heir")
+    assert load(paths.PARAMS).entry(stored.name) == before != load(paths.PARAMS).entry("heir")
+
+
+def test_naming_the_old_default_of_a_source_keeps_its_clips():
+    open_copy(TYPED)
+    change("typed", source={"cut_bars": False})
+    assert not outdated("typed")
+
+
+def test_a_new_default_that_was_named_before_the_update_is_an_edit():
+    open_copy(TYPED, updated=False)
+    change("typed", source={"cut_bars": True})
+    update.migrate()
+    assert len(outdated("typed")["clips"].missing) == 2
+
+
+def test_clips_that_could_not_be_adopted_are_not_replaced(monkeypatch):
+    open_copy(TYPED, updated=False)
+    with monkeypatch.context() as patched:
+        patched.setattr("pipeline.engine.sequence_jobs.find_sequences", Mock(side_effect=InputError("unclear split")))
+        update.migrate()
+    assert "run `vid2vid update`" in outdated("typed")["clips"].problem
+    update.migrate()
+    assert not outdated("typed")
+
+
+def test_stages_that_lack_a_new_test_clip_keep_their_other_results():
+    """As after a run of the earlier release that has ended after the stage `clips`."""
+    open_copy(DRIVE, updated=False)
+    shutil.copytree("records", paths.store() / "records")
+    rows = manifest.read(folder := paths.stage("drive", "clips"))
+    test = next(row for row in rows if row["split"] == "test")
+    shutil.copytree(folder / test["clip"], folder / "late")
+    manifest.write(folder, [*rows, test | {"clip": "late", "key": "1" * 64}])
+    left = update.migrate()
+    assert not left & {Target(stage, "drive") for stage in ("edges", "optical_flow", "dataset", "train")}
+
+
+def test_a_raised_version_of_the_training_adopts_no_model(monkeypatch):
+    open_copy(TYPED, updated=False)
+    stage_outputs.adopt_outputs("typed")
+    monkeypatch.setitem(STAGES, "train", replace(STAGES["train"], version=2))
+    update.migrate()
+    assert "--recompute train" in outdated("typed")["train"].problem
 
 
 @pytest.mark.parametrize("is_before", [True, False])
@@ -227,13 +273,15 @@ def test_a_corrected_reader_replaces_no_model(monkeypatch):
         lambda *given: [replace(one, name="other") for one in find_sequences(*given)],
     )
     update.migrate()
-    with pytest.raises(InputError, match="would cut differently.*vid2vid run video --recompute clips"):
+    with pytest.raises(InputError, match="reads or splits .*street.* differently.*vid2vid run video --recompute clips"):
         run.run("video", stage="train", dry=True)
 
 
-@pytest.mark.parametrize("stored", [TYPED, VIDEO], ids=str)
+@pytest.mark.parametrize("stored", [DRIVE, VIDEO], ids=str)
 def test_an_update_without_the_footage_keeps_the_results(stored):
     in_project(stored)
+    if stored == DRIVE:
+        shutil.copytree("records", paths.store() / "records", dirs_exist_ok=True)
     Path("footage").rename("away")
     update.run()
     assert not outdated(stored.name)

@@ -20,6 +20,8 @@ class Adoption:
     """Empty for a sequence that the earlier release did not find in the same footage."""
     faults: str = ""
     """How stored clips differ from those that are cut today, separated by semicolons."""
+    sequence: str = ""
+    """Its name, if today's reader may give other clips. New datasets then do not share the stored ones."""
 
 
 def read(dataset: str) -> list[Adoption]:
@@ -42,7 +44,7 @@ def add(dataset: str, rows: list[Adoption]) -> None:
 
 
 def usable_by(dataset: str) -> dict[str, str]:
-    """Returns the stored key for each key. Datasets share adopted results like any others, unless they have faults."""
+    """Returns the stored key for each key. Datasets share adopted results, except some clips."""
     names = sorted(file.name.partition(".")[0] for file in Path().glob(str(paths.adopted_keys("*"))))
-    shared = (row for name in names for row in read(name) if not row.faults)
+    shared = (row for name in names for row in read(name) if not row.sequence)
     return {row.key: row.stored_key for row in (*shared, *read(dataset))}

@@ -74,7 +74,9 @@ class RunRecord:
                 return record
             if record.keys == in_use:
                 settings = earlier.in_todays_terms(record.settings, is_before_0_18=True)  # it names all settings
-                return replace(record, settings=settings, versions=locked_versions(locked, stage.name, dataset))
+                versions = locked_versions(locked, stage.name, dataset)
+                if "cache_keys" not in versions:  # otherwise, `update` has written a newer entry to dvc.lock
+                    return replace(record, settings=settings, versions=versions)
         hashes = _locked_hashes(locked, dataset)
         files = {name: sha256 for name, sha256 in hashes.get(stage.name, {}).items() if not name.startswith("--")}
         recompute = int(hashes.get(stage.name, {}).get(file_hashes.RECOMPUTE, 0))
@@ -90,6 +92,7 @@ class RunRecord:
         for name, values in self.settings.items():
             if name == "source" and "cache_keys" not in self.versions:
                 unnamed = {*earlier.FOR_NEW_FOOTAGE} - entry.source.model_fields_set
+                values = dict.fromkeys({*earlier.FOR_NEW_FOOTAGE} - unnamed, False) | values
                 values = {setting: value for setting, value in values.items() if setting not in unnamed}
             with suppress(ValidationError):
                 section = getattr(params.Entry.model_validate(dict(entry) | {name: values}), name)

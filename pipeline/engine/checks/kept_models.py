@@ -5,6 +5,7 @@ from pipeline.engine.cache import adopted, stage_outputs
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.plan import StagePlan
 from pipeline.engine.stages import STAGES, TRAININGS
+from pipeline.errors import format_names
 from pipeline.runtime.graphs import reachable
 from pipeline.runtime.hashing import key_of
 
@@ -45,9 +46,11 @@ def _outdated_by_release(plan: StagePlan) -> str:
         return ""
     if stage.per == "sequence":
         rows = adopted.read(dataset)
-        is_dropped = any(not row.key and row.stored_key in keys.in_use for row in rows)
-        if before.source == entry.source and (is_dropped or any(row.key in chosen for row in rows)):
-            return "has clips that this release would cut differently, or not at all"
+        if keys.in_use and keys.in_use.isdisjoint(row.stored_key for row in rows):
+            return "is of an earlier release: run `vid2vid update`"
+        dropped = {row.sequence for row in rows if not row.key and row.stored_key in keys.in_use}
+        if before.source == entry.source and (names := dropped | {row.sequence for row in rows if row.key in chosen}):
+            return f"would change, because this release reads or splits {format_names(sorted(names))} differently"
     has_model = paths.manifest(paths.stage(dataset, "train")).is_file() or stage_outputs.lock_entry(
         STAGES["train"], dataset
     )

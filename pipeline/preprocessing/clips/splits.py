@@ -10,6 +10,7 @@ from pipeline.io.patterns import normalize
 from pipeline.io.video.files import VIDEOS
 from pipeline.preprocessing.clips import groups
 from pipeline.preprocessing.clips.published_splits import HELD_OUT, most_held_out, splits_of_sequences
+from pipeline.preprocessing.clips.published_splits.file_splits import require_held_out_files
 from pipeline.preprocessing.clips.sources.sequence_parameters import TestFrames
 from pipeline.runtime.progress import notice
 
@@ -125,6 +126,8 @@ def _as_listed(
             tested = (published_as & set(HELD_OUT)) or set(HELD_OUT)
         else:
             tested = {most_held_out(published[name] for name in default)}
+            if any(published.values()) and not all(published.values()):  # those without a split are trained on
+                require_held_out_files(folders.root(paths.raw(source.path)), files)
         # The user has chosen footage that is all held out, such as `frames: val`, to train on it.
         if table or any(published[name] not in HELD_OUT for name in default):
             for name in (name for name in published if published[name] in HELD_OUT):

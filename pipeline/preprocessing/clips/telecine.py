@@ -17,7 +17,7 @@ import cv2
 import numpy as np
 
 from pipeline.errors import BadFootage, InputError
-from pipeline.io import folders, video
+from pipeline.io import arrays, folders, video
 from pipeline.io.video import decoding
 from pipeline.io.video.frame_rate import Cadence
 from pipeline.io.video.reformatting import reformat
@@ -47,6 +47,11 @@ MOTION = 0.8
 """In grey levels. Smaller mean changes may be an encoder's noise."""
 REGULAR_SHARE = 0.8
 """If a smaller share of the cycles has repeats, parts of the video have the full rate."""
+
+
+def is_undone_in(clip: arrays.ArrayFile) -> bool:
+    """Returns False for the frames.zip of an earlier release, whose frame numbers count the repeats."""
+    return bool(clip.attributes.get("versions", {}).get("stage", 1) >= 3)
 
 
 def find_cadence(path: Path) -> Cadence | None:

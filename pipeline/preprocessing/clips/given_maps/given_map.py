@@ -19,9 +19,6 @@ from pipeline.preprocessing.clips.given_maps.reading import Values, clip_stuck_p
 from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.vision.boxes import Box
 
-WITHOUT_REPEATS = 3
-"""From this version on, the stage `clips` undoes pulldown and padding, which renumbers the frames."""
-
 
 @dataclass(frozen=True)
 class GivenMap:
@@ -51,8 +48,8 @@ class GivenMap:
 
         The backend `given` documents the options.
         """
-        has_repeats = clip.attributes.get("versions", {}).get("stage", 1) < WITHOUT_REPEATS
-        if has_repeats and self.sequence.kind == "videos" and telecine.find_cadence(self.root / self.sequence.files[0]):
+        is_video = self.sequence.kind in ("videos", "faceforensics")
+        if is_video and not telecine.is_undone_in(clip) and telecine.find_cadence(self.root / self.sequence.files[0]):
             raise InputError(
                 f"the clips of {self.sequence.name} still have the repeated frames of their video, so {self.name} "
                 "cannot be paired with them: run the dataset with `--recompute clips`"

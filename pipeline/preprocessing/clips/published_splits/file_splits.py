@@ -71,6 +71,11 @@ def splits_of_files(root: Path, files: Sequence[str], wanted: Sequence[str]) -> 
     return splits
 
 
+def require_held_out_files(root: Path, files: Sequence[str]) -> None:
+    """Raises InputError if a list holds out something that is not there. It may be a file with another spelling."""
+    _refuse_missing(root, dict(lists.read_all(root, files)), files)
+
+
 def _refuse_missing(root: Path, all_lists: dict[str, list[Column]], files: Sequence[str]) -> None:
     """Raises InputError if a list holds out something that is not among the files."""
     for name, entry in sorted(_splits_from_lists(all_lists, dict.fromkeys(files, "")).missing):

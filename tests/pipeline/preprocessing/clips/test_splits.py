@@ -102,3 +102,20 @@ def test_a_misnamed_video_of_the_test_group_is_not_trained_on(tmp_path, added, p
     assert splits.test_frames(grouped, videos) == videos | {"ann_1.mp4": "all"}
     with pytest.raises(InputError, match=problem):
         splits.test_frames(grouped, videos | {added: 0})
+
+
+def published(folder: Path, table: str) -> dict:
+    (folder / "split.csv").write_text(table)
+    videos = ["a.mp4", "b.mp4", "c_1.mp4"]
+    typed = params.Videos(kind="videos", path=str(folder), test_frames=0)
+    return splits.test_frames(typed, dict.fromkeys(videos, 0), [*videos, "split.csv"], {one: [one] for one in videos})
+
+
+def test_a_misspelled_test_row_of_a_published_table_stops_a_typed_entry(tmp_path):
+    with pytest.raises(InputError, match="split.csv: there is no c-1.mp4 to hold out"):
+        published(tmp_path, "a.mp4,train\nb.mp4,test\nc-1.mp4,test\n")
+
+
+def test_decimal_commas_do_not_divide_a_table_with_semicolons(tmp_path):
+    found = published(tmp_path, "a.mp4;train;1,5\nb.mp4;test;2,5\nc_1.mp4;train;3,0\n")
+    assert found == {"a.mp4": 0, "b.mp4": "all", "c_1.mp4": 0}
