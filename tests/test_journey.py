@@ -106,6 +106,7 @@ def test_edited_code_and_raised_versions_run_their_stage(project):
                 "python", "-c", "from pipeline.engine.cache.release_hashes import table; print(table())"
             )
             (project.root / "pipeline/runtime/released.csv").write_text(table)
+        if "VERSION" in new:  # only here, the last run had no edited code
             refusal = project.run("dvc", "repro", "optical_flow@smoke", succeeds=False)
             assert "gives other results in this release" in refusal and "--recompute optical_flow" in refusal
             change_params(

@@ -142,7 +142,8 @@ def test_a_comparison_and_a_card_show_text_as_it_is(in_project):
     texts = {"formula": "=1+1", "quoted": 'say "a"'}
     name = "__a__ | <b>*c*.py"
     record = {"settings": {"notes": texts}, "own_files": {name: "0" * 64}}
-    Path("data/base/train/networks/made_by.json").write_text(json.dumps(record))
+    Path("made_by.json").write_text(json.dumps(record))
+    Path("made_by.json").replace("data/base/train/networks/made_by.json")
     index = Path("data/base/dataset/test.parquet")
     fewer = pd.read_parquet(index)[:1]
     index.unlink()

@@ -50,7 +50,8 @@ def prune(unfinished: bool = False) -> None:
                 (store.project / "claims" / key).unlink()
             num_removed = _remove(store, claimed - still_claimed)
             num_phases = phase_cache.prune(
-                store.phases, lambda key: key in still_claimed or folders.is_dir(store.path(key))
+                store.phases,
+                lambda key: key in still_claimed or any(map(folders.is_dir, (store.path(key), store.work_path(key)))),
             )
     except TimeoutError as error:
         raise InputError(f"{error}: nothing was removed; wait for it to end") from None

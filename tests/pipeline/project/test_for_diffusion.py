@@ -20,7 +20,7 @@ from pipeline.io import arrays, manifest
 from pipeline.io.store import Store
 from pipeline.io.video import decoding, stored
 from pipeline.params.file import load
-from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips import raw_files, telecine
 from pipeline.project import storage
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.new_project import empty_project, new  # noqa: F401
@@ -62,7 +62,7 @@ def test_new_reads_a_header_and_the_stage_decodes_twice(decoded):
     new(SMALL)
     assert decoded == {0: 1} and raw_files.read(paths.files_table("x")) == {"a.mp4": ""}
     assert cut() == ["a_000000", "a_000009", "a_000011"]
-    assert {decoded[t] for t in range(1, 20)} == {2}
+    assert {decoded[t] for t in range(telecine.PADDING_PERIOD + 1, 20)} == {2}  # the first are searched for repeats
     expected = np.stack([cv2.resize(one, (96, 54), interpolation=cv2.INTER_AREA)[3:51] for one in rgb[11:]])
     assert cv2.PSNR(arrays.reading(CLIPS / "a_000011/frames.zip")["rgb"][:].ravel(), expected.ravel()) > 36
 
