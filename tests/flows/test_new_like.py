@@ -15,7 +15,7 @@ from pipeline.io import manifest
 from pipeline.params.file import load
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.experiments import LOSS, base, change, printed  # noqa: F401
-from tests.support.stored_projects import BASE, DRIVE, LABELLED, as_released, open_copy  # noqa: F401
+from tests.support.stored_projects import BASE, DRIVE, LABELLED, as_released, open_copy, open_recomputed  # noqa: F401
 
 pytestmark = pytest.mark.slow
 
@@ -44,10 +44,22 @@ def test_a_model_passes_on_its_options_and_warns_of_other_inputs(capsys):
     assert "warning: gradients.py differs" in output and "set machine.devices to 1" in output
 
 
-@pytest.mark.parametrize("stored", [BASE, LABELLED, DRIVE], ids=str)
-def test_a_copy_with_the_same_footage_shares_its_training(stored, tmp_path, monkeypatch):
+def test_a_copy_gets_todays_reader_for_videos_that_an_earlier_release_has_cut(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
-    open_copy(stored)
+    open_copy(BASE)
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
+    main(["scan", "base"])
+    main(["new", "--like", "base", "--name", "other"])
+    main(["scan", "other"])
+    assert [runner.run("clips", name).computed for name in ("other", "base")] == [2, 0]
+
+
+@pytest.mark.parametrize(
+    ("stored", "open_project"), [(BASE, open_recomputed), (LABELLED, open_copy), (DRIVE, open_recomputed)]
+)
+def test_a_copy_with_the_same_footage_shares_its_training(stored, open_project, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    open_project(stored)
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     main(["scan", stored.name])
     main(["new", "--like", stored.name, "--name", "other"])
