@@ -106,7 +106,7 @@ class SequenceJobs(JobKind):
         must_move = isinstance(self.entry.source, params.Videos | params.Frames) and not self.entry.pose.backend
         if must_move and (problem := filters.still_tests(kept)):  # people and faces may rest
             tested = {row["item_key"] for row in kept if row["split"] == "test"}
-            if not tested <= {row.stored_key for row in adopted.read(self.dataset)}:  # an update stops no dataset
+            if not tested <= {row.stored_key for row in adopted.read(self.dataset)}:  # adopted clips keep running
                 raise InputError(problem)
             notice(f"warning: {problem}")
         return kept

@@ -103,6 +103,6 @@ def normalize_name(name: str) -> str:
 
 
 def loose_name(name: str) -> str:
-    """Returns the same text for a name as a spreadsheet or a person may change it: 0001 and 1, or Ann and ann."""
+    """Returns a name without leading zeros and capitals, so that 0001 equals 1, and Ann equals ann."""
     plain = as_one_line(normalize_name(name)).removeprefix("./").removesuffix("/").casefold()
     return re.sub(r"^0+(?=\d+$)", "", plain)

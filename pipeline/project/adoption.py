@@ -55,7 +55,10 @@ def adopt(dataset: str, all_params: Params) -> set[Target]:
 
 
 def _of_clips(stage: Stage, dataset: str, all_params: Params, entry: params.Entry, last: RunRecord) -> Rows:
-    """Also adopts the clips for an entry that names the old defaults, and for a source that has been corrected."""
+    """Adopts the clips with the recorded source, or else with the present one.
+
+    They also stay valid if the user later sets one of `earlier.FOR_NEW_FOOTAGE` to its old value, false.
+    """
 
     def with_source(source: params.Source) -> Rows:
         return _of_stage(stage, dataset, all_params, entry.model_copy(update={"source": source}), last)
@@ -83,7 +86,7 @@ def _of_stage(stage: Stage, dataset: str, all_params: Params, entry: params.Entr
 
 
 def _unseen_clips(stage: Stage, dataset: str) -> set[str]:
-    """Returns the clips that were cut after the stage ran, as if a run has ended early. Of `dataset`, the tests."""
+    """Returns the clips that were cut after the stage last ran. For the stage `dataset`, only test clips count."""
     folder, rows = paths.stage(dataset, stage.name), manifest.clips(paths.stage(dataset, "clips"))
     if stage.is_index:
         return {row["clip"] for row in rows if row["split"] == "test"} - {*read_index(folder, "test").get("clip", ())}
@@ -156,8 +159,8 @@ def _of_sequences(planned: StagePlan, last: RunRecord) -> Iterator[Adoption]:
             known.add(name := old["name"])
             # The later stages of an edit read the footage again, which they do in today's way.
             if _is_same_sequence(old, planned.inputs.get(name)) and not (faults and keys.entry.application == "edit"):
-                is_private = faults or attributes["source_kind"] in ("videos", "faceforensics", "edit")
-                yield Adoption(_key(planned, name), key, ";".join(faults), name if is_private else "")
+                may_differ = faults or attributes["source_kind"] in ("videos", "faceforensics", "edit")
+                yield Adoption(_key(planned, name), key, ";".join(faults), name if may_differ else "")
             elif raw.issuperset(chain(old["files"], *map(dict.values, old["truth"].values()))):
                 yield Adoption("", key, sequence=name)
         elif rows:

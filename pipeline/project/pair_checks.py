@@ -39,7 +39,7 @@ def _without_stacks(inputs: Sequence[GivenMap]) -> list[GivenMap]:
 
 
 def alignment_warnings(inputs: Sequence[GivenMap], fixed: Collection[str] = ()) -> Iterator[str]:
-    """Yields a warning for a sample of identical pairs, different views, and wrong offsets in time.
+    """Checks a sample of the pairs. Yields warnings for identical pairs, different views and wrong offsets.
 
     `fixed`: the sequences in `source.offsets`, or with adopted clips. The stage `clips` aligns all others.
     Raises InputError if all are identical.

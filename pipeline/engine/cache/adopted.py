@@ -21,7 +21,7 @@ class Adoption:
     faults: str = ""
     """How stored clips differ from those that are cut today, separated by semicolons."""
     sequence: str = ""
-    """Its name, if today's reader may give other clips. New datasets then do not share the stored ones."""
+    """The name of the sequence, if this release may cut it differently. Other datasets do not share its clips."""
 
 
 def read(dataset: str) -> list[Adoption]:
@@ -44,7 +44,7 @@ def add(dataset: str, rows: list[Adoption]) -> None:
 
 
 def usable_by(dataset: str) -> dict[str, str]:
-    """Returns the stored key for each key. Datasets share adopted results, except some clips."""
+    """Returns the stored key for each key. Other datasets' results count too, unless they have a `sequence`."""
     names = sorted(file.name.partition(".")[0] for file in Path().glob(str(paths.adopted_keys("*"))))
     shared = (row for name in names for row in read(name) if not row.sequence)
     return {row.key: row.stored_key for row in (*shared, *read(dataset))}

@@ -77,7 +77,7 @@ def read(path: Path, container: Any, stream: Any, decode: Callable[[Any, Any], I
         try:
             return _times_of_packets(path, container, stream)
         except BadFootage:
-            # A fragmented MP4 file lists its frames piece by piece, so that it outlasts a loss of power.
+            # A fragmented MP4 file lists its frames piece by piece, so it stays readable if it loses its end.
             if "mp4" not in container.format.name or stream.frames >= len(stream.index_entries):
                 raise
             is_cut_off = True

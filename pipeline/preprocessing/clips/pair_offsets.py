@@ -24,9 +24,9 @@ COMPARED_FRAMES = 64
 
 def aligned(sequence: SourceSequence, root: Path, p: params.Clips) -> SourceSequence:
     """Returns the sequence with the offset of its input, and without the frames that then have no input."""
-    given = GivenMap(INPUT, sequence, root, [*sequence.input_files], p, sequence.input_layer)
     if not sequence.input_files or "pages" in sequence.parameters:
         return sequence
+    given = GivenMap(INPUT, sequence, root, [*sequence.input_files], p, sequence.input_layer)
     with suppress(InputError):  # the stage extra_maps reports an input that does not fit
         offset, pairs = time_offset(given), given.paired()
         if offset:

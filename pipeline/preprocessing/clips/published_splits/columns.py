@@ -14,7 +14,7 @@ SPLIT_FILE = re.compile(r"splits?[\W_\d]*$", re.IGNORECASE)
 """Matches the end of a file's stem."""
 SPLIT_COLUMN = re.compile(r"([\w ]*[_ ])?(split|subset|set|partition|fold)s?", re.IGNORECASE)
 FLAG_COLUMN = re.compile(r"(is|for)[_ ]?(train|val|test)\w*|partition|\w+_split", re.IGNORECASE)
-"""It has a split even if its values are numbers, which may mean anything."""
+"""Matches the title of a column that has a split, even if its values are numbers."""
 NAME_COLUMN = re.compile(r"[\w ]*(seq(uence)?|video|file|path|name|clip|image|frame|\bid|_id)s?", re.IGNORECASE)
 OTHER_COLUMN = re.compile("label|class|categ|action|epoch|step", re.IGNORECASE)
 """Its values are no names of footage, even if they look so."""

@@ -26,7 +26,7 @@ HMDB_SPLITS = {"1": "train", "2": "test"}
 KAIST_LIST = re.compile(r"(train|test)-(all|day|night)-\d\d")
 """The number is the distance between the listed frames. It may differ between training and test lists."""
 FEW_LISTS = 20
-"""A folder with more text files has one for each image or video, so only their names can mark a split."""
+"""In a folder with more text files than this, only those with a split in their name are read."""
 
 
 def read_all(root: Path, files: Sequence[str]) -> Iterator[tuple[str, list[Column]]]:
