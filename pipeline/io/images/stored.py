@@ -10,10 +10,12 @@ import numpy as np
 from jaxtyping import Bool, Float32, UInt, UInt8
 
 from pipeline.io.images.colour_profiles import MatrixProfile
-from pipeline.io.images.pixels import Levels, Picture, round_to_uint8
+from pipeline.io.images.pixels import Levels, Picture, fitting_size, resized, round_to_uint8
 
 PNG_HEADER = 33
 """The length of the signature and the first chunk of a PNG file, in bytes."""
+FILLING_SIDE = 128
+"""In pixels: the longer side at which the hidden part of an alpha channel is filled."""
 
 
 @dataclass(frozen=True)
@@ -51,15 +53,18 @@ class StoredImage:
 
         `before` is this image as it was read: in sRGB, and black where it is transparent.
         """
-        new = unpremultiply(after, self.opacity())
-        change = new - unpremultiply(before, self.opacity())
+        opacity = self.opacity()
+        new_opacity = None if opacity is None else hidden_opacity(opacity, after, hidden)
+        new = unpremultiply(after, new_opacity)
+        change = new - unpremultiply(before, opacity)
         colours, is_changed = self.colours() + change, change.any(axis=-1)
         if hidden is not None:
             colours[hidden] = new[hidden]
             is_changed |= hidden
         levels = 255 * self.profile.from_srgb(colours / 255) if self.profile else colours
         values = np.rint(levels * self.per_level).clip(0, np.iinfo(self.values.dtype).max).astype(self.values.dtype)
-        return replace(self, values=np.where(is_changed[..., None], values, self.values))
+        edited = replace(self, values=np.where(is_changed[..., None], values, self.values))
+        return edited if new_opacity is None else replace(edited, alpha=None).with_opacity(255 * new_opacity)
 
     def with_opacity(self, levels: np.ndarray) -> StoredImage:
         """Multiplies the alpha channel by levels of 255."""
@@ -78,6 +83,22 @@ class StoredImage:
             content = content[:PNG_HEADER] + framed + content[PNG_HEADER:]
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(content)
+
+
+def hidden_opacity(
+    opacity: Float32[np.ndarray, "h w"], after: Levels, hidden: Bool[np.ndarray, "h w"] | None
+) -> Float32[np.ndarray, "h w"]:
+    """Returns an alpha channel without the shapes that it has where the footage is `hidden`.
+
+    There, it continues its surroundings, and is at least opaque enough for the colours of `after`, which is on black.
+    """
+    if hidden is None or not hidden.any() or opacity.min() == 1:
+        return opacity
+    size = fitting_size(opacity.shape[::-1], FILLING_SIDE)
+    hole = resized(hidden.astype(np.float32), size) > 0
+    around = round_to_uint8(255 * resized(np.where(hidden, np.float32(1), opacity), size))
+    filled = cv2.resize(cv2.inpaint(around, hole.view(np.uint8), 2, cv2.INPAINT_NS), opacity.shape[::-1])
+    return np.where(hidden, np.maximum(filled, after.max(axis=-1)).clip(0, 255) / np.float32(255), opacity)
 
 
 def unpremultiply(rgb: Levels, opacity: Float32[np.ndarray, "h w"] | None) -> Float32[np.ndarray, "h w 3"]:

@@ -18,7 +18,7 @@ from jaxtyping import Bool, Float32
 
 from pipeline.io.images.deep import to_16_bits
 from pipeline.io.images.pixels import Levels, Picture, painted_share, resized, with_change
-from pipeline.io.images.stored import StoredImage, unpremultiply
+from pipeline.io.images.stored import StoredImage, hidden_opacity, unpremultiply
 from pipeline.io.video.display import BT709, UNKNOWN, DisplayProperties, is_yuv, to_full_range
 
 Plane = Float32[np.ndarray, "_ _"]
@@ -204,7 +204,10 @@ def _store_edited(
 ) -> None:
     """Writes `planes` plus the change to `out`, which has the numbers of each plane in the format `result`."""
     alpha = planes[3] if result.has_alpha else None
-    old, new = (with_even_size(unpremultiply(rgb, alpha)) for rgb in (before, after))
+    if alpha is not None:
+        planes = [*planes[:3], hidden_opacity(alpha, after, hidden)]
+    old = with_even_size(unpremultiply(before, alpha))
+    new = with_even_size(unpremultiply(after, None if alpha is None else planes[3]))
     painted = painted_share(new - old)
     old_planes, new_planes = (cv2.split(cv2.transform(rgb, result.from_rgb())) for rgb in (old, new))
     for number, (zero, step) in enumerate(result.codes()):

@@ -181,6 +181,9 @@ def _conversion(
         return plain, round_to_uint8
     source = original.format
     is_edit = shows_original and size == (original.height, original.width)
+    if is_edit and source.has_alpha and not marks_hidden:  # the alpha channel could show what the frames hide
+        notice_all(describe_picture_losses(original, is_prores=is_prores, is_edit=False))
+        return plain, round_to_uint8
     if is_edit:
         notice_all(describe_picture_losses(original, is_prores=is_prores))
     has_planes_to_keep = source.subsampling and (is_prores or not source.has_alpha)

@@ -10,7 +10,7 @@ import pytest
 
 import vid2vid
 from pipeline.io.video import Video, planes
-from pipeline.io.video.writing import saving_images, write_video
+from pipeline.io.video.writing import saving_images, write_video, writing_video
 from tests.support.linear_light import save_linear
 from tests.support.scene import RED, painted, passing, wall
 
@@ -113,10 +113,12 @@ def test_paint_hides_what_is_brighter_than_white(tmp_path):
     assert numbers(made)[0][0, 0] <= 17 and numbers(made)[0][50, 50] == 254
 
 
-def test_prores_keeps_its_alpha_and_an_mp4_says_that_it_cannot(tmp_path, capsys):
+def test_an_edit_in_prores_keeps_its_alpha_and_an_mp4_says_that_it_cannot(tmp_path, capsys):
     source = footage(tmp_path / "keyed.mov", "prores_ks", "yuva444p10le")
     for out in ("out.mov", "out.mp4"):
-        write_video(tmp_path / out, map(painted, source), like=source)
+        with writing_video(tmp_path / out, like=source, crf=18, edited=True) as append:
+            for rgb in source:
+                append(painted(rgb))
     np.testing.assert_array_equal(
         *(numbers(next(video.decoded()))[3] for video in (source, Video(tmp_path / "out.mov")))
     )
