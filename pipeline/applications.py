@@ -85,6 +85,8 @@ class Needs:
     networks: Mapping[str, str] = field(default_factory=dict)
     """Stage -> a module that it imports by name.
     So the device and the threads only count in the keys of datasets that use it."""
+    versions: Mapping[str, int] = field(default_factory=dict)
+    """Stage -> a version that counts in its keys, like that of a backend."""
 
 
 @dataclass(frozen=True)

@@ -40,6 +40,8 @@ class Thing(Section):
     """With `blur`: a factor for its width. Below 1, a face may be recognized."""
     frames: FrameRange | None = None
     """Do it only from the first to the last of these frames; null = in all."""
+    absent: list[FrameRange] = []  # noqa: RUF012  # pydantic copies it
+    """The ranges of frames in which it cannot be seen, as in [[72, 104]]. Nothing is done with it there."""
 
     @model_validator(mode="before")
     @classmethod
@@ -53,6 +55,8 @@ class Thing(Section):
         named = {SPELLINGS.get(name, name): value for name, value in given.items()}
         if isinstance(named.get("do"), str):
             named["do"] = SPELLINGS.get(named["do"], named["do"])
+        if isinstance(absent := named.get("absent"), list) and absent and all(isinstance(end, int) for end in absent):
+            named["absent"] = [absent]  # a single range
         return _default_flags(named.get("do")) | named
 
     @model_validator(mode="after")
@@ -81,6 +85,11 @@ class Thing(Section):
     def hides_itself(self) -> bool:
         """Whether the thing must not be seen, so that a frame without its mask would reveal it."""
         return self.do == "cut_out" if self.invert else self.do in ("blur", "remove")
+
+    @property
+    def hides_footage(self) -> bool:
+        """Whether the result lacks a part of the footage: the thing, or all else."""
+        return self.do in ("blur", "remove", "cut_out")
 
 
 class PaintLimit(Section):

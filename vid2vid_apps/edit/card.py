@@ -6,16 +6,18 @@ from pipeline import paths
 from pipeline.commands.model_card import licence_id
 from pipeline.errors import InputError
 from pipeline.io import outputs
-from vid2vid_apps.edit.stored_segments import all_keyframes, marked_footage
+from vid2vid_apps.edit.stored_segments import marked_footage
 
 
 def write(dataset: str, folder: Path, licence: str | None) -> None:
     """Writes a README.md with the licence, if there is one. An edit has no maps or scores to show."""
     clips = paths.stage(dataset, "clips")
     marked = marked_footage(clips) if clips.is_dir() else None
-    hides = marked and any(thing.settings.do == "blur" or thing.settings.hides_itself for thing in marked.things)
-    if hides and all_keyframes(clips):
-        raise InputError(f"an export of {dataset} would show what it hides, in its keyframes: share the result")
+    if marked and (hiding := [thing.name for thing in marked.things if thing.settings.hides_footage]):
+        raise InputError(
+            f"an export of {dataset} would show what {hiding[0]} hides, because it has thumbnails of the footage and "
+            "its keyframes: share the result"
+        )
     about = (
         "An edit, made with vid2vid. It holds frames of the footage. "
         "Apply it with `vid2vid synthesize --model FOLDER --video VIDEO`."

@@ -41,7 +41,7 @@ from vid2vid_apps.edit.look.training_need import NEIGHBOURS, training_need
 from vid2vid_apps.edit.survey import stored_survey
 from vid2vid_apps.edit.things.footage import MarkedFootage
 from vid2vid_apps.edit.things.mask_files import read_things
-from vid2vid_apps.edit.things.thing import FollowedThing, require_masks
+from vid2vid_apps.edit.things.thing import FollowedThing
 from vid2vid_apps.shared.shots import Shot, pixel_hash
 
 
@@ -90,8 +90,7 @@ def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context:
     keyframe_times, read_keyframe_at, notices = _open_keyframes(sequence, recording, truth)
     masks: list[str] = settings.get("masks", [])
     actions = {name: params.Thing.from_key_fields(fields) for name, fields in settings.get("things", [])}
-    things, thing_notices = read_things(sequence.folders.get("things", Path()), masks, actions, recording)
-    notice_all(thing_notices)
+    things = read_things(sequence.folders.get("things", Path()), masks, actions, recording)
     numbers = [recording.numbers[t] for t in keyframe_times]
     if unknown := sorted(settings.get("carry_at", {}).keys() - {*numbers}):
         raise InputError(
@@ -99,10 +98,9 @@ def run_sequence(sequence: SourceSequence, root: Path, p: params.Clips, context:
             f"these are at {', '.join(map(str, numbers))}"
         )
     survey = stored_survey(recording, settings["scene_threshold"])
-    require_masks(things, survey.shots, recording.numbers)
 
     shared = {"files": sequence.files, "side": max(p.width, p.height), "keys": keyframe_times, "is_pair": is_pair}
-    shared["notices"] = notices + thing_notices
+    shared["notices"] = notices
     clips = _ClipWriter(sequence, context.out, p, context.made_by, recording=recording, truth=truth, shared=shared)
     clips.marked = MarkedFootage(things, survey.thumbnails, survey.shots) if things else None
     for shot in survey.shots:

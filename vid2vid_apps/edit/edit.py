@@ -25,7 +25,7 @@ from vid2vid_apps.edit.paint.tracks import follow_regions, is_surface
 from vid2vid_apps.edit.removal.background import Background, Fill
 from vid2vid_apps.edit.things.effects import Blur, Colour, CutOutLayer, Mattes, Remove
 from vid2vid_apps.edit.things.in_keyframes import Things
-from vid2vid_apps.edit.things.thing import FollowedThing
+from vid2vid_apps.edit.things.thing import FollowedThing, require_hidden
 from vid2vid_apps.shared.shots import Shot, Track
 
 SAME_GRADE = 0.5
@@ -136,8 +136,9 @@ class ShotEdit:
     def render(self, network: Network, frames: range) -> Iterator[Drawn]:
         """Does the slow steps, or finds their results in the store, and yields these frames.
 
-        `network` is only called for a look.
+        `network` is only called for a look. Raises InputError if a frame may show what is to be hidden.
         """
+        require_hidden(self.things.followed)
         layers = self.layers(
             fill=Background(self.things.hole(), self.shot).fill if self.things.removed else None,
             look=Look(network, self.look_keyframes, self.shot) if self.has_look else None,

@@ -37,7 +37,7 @@ from vid2vid_apps.edit.stored_segments import StoredSegment
 from vid2vid_apps.edit.survey import FootageSurvey
 from vid2vid_apps.edit.things.effects import hidden_by
 from vid2vid_apps.edit.things.footage import MarkedFootage
-from vid2vid_apps.edit.things.thing import FollowedThing, MarkedThing, require_masks
+from vid2vid_apps.edit.things.thing import FollowedThing, MarkedThing
 from vid2vid_apps.edit.things.warnings import Warnings
 from vid2vid_apps.shared.cut_outs import as_rgba
 from vid2vid_apps.shared.shots import Shot
@@ -53,7 +53,6 @@ class EditModel(Model):
         """
         segment = StoredSegment(clip.folder)
         shot, network = segment.shot(clip.root, self.device), self.network(segment.attributes["side"])
-        require_masks(segment.things(), [shot.frames], shot.numbers)  # clips of release 0.17 are unchecked
         edit = ShotEdit.from_keyframes(
             segment.keyframes(), shot, things=[FollowedThing(thing, shot) for thing in segment.things()]
         )
@@ -164,7 +163,6 @@ class EditModel(Model):
         numbers = frames.numbers if isinstance(frames, Recording) else ()
         if marked:
             marked = marked.found_in(survey.thumbnails, next(iter(read(range(1)))).shape[1::-1], self.name)
-            require_masks(marked.things, marked.shots, numbers or range(len(survey.thumbnails)))
         store = Store(paths.store()) if paths.store().is_dir() else None
         shots = [
             Shot(span, read, True, numbers, store, survey.content(span), self.device)

@@ -13,8 +13,8 @@ from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.files import filter_images
 from pipeline.io.recording import Recording
 from pipeline.preprocessing.clips.sources import sequence_name
-from pipeline.runtime.progress import notice, notice_all
-from vid2vid_apps.edit.things.mask_files import files_by_frame, oversize_notices
+from pipeline.runtime.progress import notice
+from vid2vid_apps.edit.things.mask_files import files_by_frame, require_white_on_black
 
 PAST_PARTICIPLES = {"remove": "removed", "cut_out": "cut out", "blur": "blurred"}
 
@@ -52,8 +52,9 @@ def find_things(given: Mapping[str, Sequence[Path]], recording: Recording) -> di
             )
         things[name].files.extend(files)
     for name, thing in things.items():
-        masks = read_masks(files_by_frame(thing.files, recording, may_shift=True), recording.size)
-        notice_all(oversize_notices(masks, name))
+        by_frame = files_by_frame(thing.files, recording, may_shift=True)
+        masks = read_masks(by_frame, recording.size)
+        require_white_on_black(masks, by_frame)
         if not any(mask.any() for mask in masks.values()):
             raise InputError(
                 f"{thing.files[0]} is empty: make {name} white and all else black, or all else transparent"

@@ -24,6 +24,7 @@ from pipeline.vision.masks import Mask
 from vid2vid_apps.edit.layers import Drawn
 from vid2vid_apps.edit.look.segments import worst_covered_frames
 from vid2vid_apps.edit.result import EditResult
+from vid2vid_apps.edit.stored_segments import StoredSegment
 from vid2vid_apps.edit.things import warnings
 from vid2vid_apps.shared.shots import LOST
 
@@ -50,7 +51,7 @@ def run(
     segments = [clips / name for name in read_index(dataset, "test")["clip"]]
     values = score_values(others["evaluate"], "truth")
     values |= write_media(segments, synthesize, root, values["scores"], context.out, p.crf)
-    hides = any(thing["do"] in ("blur", "remove", "cut_out") for thing in values["things"])
+    hides = any(thing.settings.hides_footage for thing in StoredSegment(segments[0]).things())
     media = None if hides else context.out / "media"  # previews of the training show the keyframes as they were filmed
     values |= training_values(others["train"], others["training"], media)
     page.write(

@@ -47,7 +47,11 @@ class StageKeys:
             if (version := source_code.read_constant(module, "VERSION", 1)) > 1:
                 self.versions[f"{stage.name}_{name}"] = version
 
-        network = applications.needs(entry.application, entry.source).networks.get(stage.name)
+        needs = applications.needs(entry.application, entry.source)
+        if stage.name in needs.versions:
+            self.versions[f"{stage.name}_{entry.application}"] = needs.versions[stage.name]
+
+        network = needs.networks.get(stage.name)
         roots = [*root_modules(stage, entry.application), *chosen.values()]
         if network:
             roots.append(network)

@@ -4,7 +4,6 @@ Most tests have a mask for each frame of the first shot, so that they need no SA
 """
 
 from pathlib import Path
-from unittest.mock import Mock
 
 import av
 import cv2
@@ -25,7 +24,6 @@ from tests.support.edit_results import result
 from tests.support.scene import passing, save, wall
 from tests.support.square import EMPTY, FILMED, LENGTH, MASKS
 from vid2vid_apps.shared.tracking import mask_track
-from vid2vid_apps.shared.tracking.coarse_mask import CoarseMask
 
 OTHER_SHOT = passing(wall(1, 4) // np.uint8([4, 4, 1]), 4)
 
@@ -63,14 +61,19 @@ def test_a_cut_out_has_its_mask_as_alpha_and_nothing_of_the_rest(project):
     assert b"edited with vid2vid" in Path("reports/shot/result.mov").read_bytes()
 
 
+def declare_absent(ranges: list) -> None:
+    change_params(paths.PARAMS, {"datasets": {"shot": {"source": {"things": {"square": {"absent": ranges}}}}}})
+
+
 @pytest.mark.slow
-def test_a_blur_needs_a_mask_in_each_shot_and_refuses_other_footage(project):
+def test_a_blur_needs_a_mask_or_a_declaration_in_each_shot_and_refuses_other_footage(project):
     filmed = new("--blur", FILMED + OTHER_SHOT)
-    unmarked = f"square has no mask in the shots of frames {LENGTH}-{LENGTH + 3}, "
-    with pytest.raises(AssertionError, match=unmarked):
+    change_params(paths.PARAMS, {"datasets": {"shot": {"source": {"things": {"square": {"do": "blur"}}}}}})
+    visualize.save(paths.things("shot") / f"square/frame_{LENGTH + 1}.png", 0 * MASKS[0])
+    with pytest.raises(AssertionError, match="square has no sure mask in frames 8, 10-11: where it is"):
         result()
     assert not list(Path().glob("reports/**/*.mp4"))
-    visualize.save(paths.things("shot") / f"square/frame_{LENGTH + 1}.png", 0 * MASKS[0])
+    declare_absent([LENGTH, LENGTH + 3])
     made = result()
     np.testing.assert_array_equal(made[LENGTH:], filmed[LENGTH:])
     assert not paths.warnings(Path("reports/shot")).exists()
@@ -82,8 +85,7 @@ def test_a_blur_needs_a_mask_in_each_shot_and_refuses_other_footage(project):
         to_result, to_footage = (cv2.absdiff(np.asarray(shown), rgb)[inside].mean() for rgb in (made[0], filmed[0]))
         assert to_result < to_footage / 2
 
-    main(["export", "shot", "model"])
-    model = vid2vid.load("model")
+    model = vid2vid.load("shot")
     np.testing.assert_array_equal(list(model.translate("shot.mp4")), made)
     larger = [cv2.resize(rgb, None, fx=2, fy=2) for rgb in filmed[:LENGTH]]
     assert cv2.PSNR(cv2.resize(list(model.translate(larger))[5], None, fx=0.5, fy=0.5), made[5]) > 32
@@ -95,12 +97,6 @@ def test_a_blur_needs_a_mask_in_each_shot_and_refuses_other_footage(project):
         with pytest.raises(InputError, match=problem):
             next(model.translate(frames))
 
-    stored = dict(np.load("model/usual.npz"))  # as release 0.17 exported it, without the empty mask
-    np.savez("model/usual.npz", **stored | {"things": str(stored["things"]).replace(f", {LENGTH + 1}]", "]")})
-    with pytest.raises(SystemExit, match=unmarked):
-        main(["synthesize", "--model", "model", "--video", "shot.mp4", "--out", "out.mp4"])
-    assert not Path("out.mp4").exists()
-
     change_params(paths.PARAMS, {"datasets": {"shot": {"source": {"things": {"face": "blur"}}}}})
     with pytest.raises(SystemExit, match="the things of shot have changed"):
         main(["synthesize", "--model", "shot", "--video", "shot.mp4", "--out", "out.mp4"])
@@ -109,27 +105,36 @@ def test_a_blur_needs_a_mask_in_each_shot_and_refuses_other_footage(project):
 
 
 @pytest.mark.slow
-def test_a_blur_with_keyframes_is_not_exported(project):
-    filmed = new("--blur")
-    save(paths.keyframes("shot"), {1: cv2.add(filmed[1], (-20, 10, 25, 0))})
-    result()
-    with pytest.raises(SystemExit, match="would show what it hides, in its keyframes"):
-        main(["export", "shot", "model"])
-    assert not Path("model").exists()
+def test_a_mask_that_is_not_used_or_contradicts_a_declaration_is_an_error(project):
+    new("--blur")
+    change_params(paths.PARAMS, {"datasets": {"shot": {"source": {"things": {"square": {"do": "blur"}}}}}})
+    for ranges, problem in (([[6, 9]], "absent includes frame 6, in which"), ([[8, 9]], "none of the frames")):
+        declare_absent(ranges)
+        with pytest.raises(AssertionError, match=problem):
+            run("shot", "clips")
+    declare_absent([])
+    visualize.save(paths.things("shot") / "bob/frame_0000.png", MASKS[0])
+    with pytest.raises(AssertionError, match="nothing is done with .*bob: add `bob: blur`"):
+        run("shot", "clips")
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("coverage", [0.25, 1.0], ids=["lost", "left"])
-def test_a_blur_covers_whole_frames_until_a_mask_says_where_the_thing_is(project, monkeypatch, coverage):
-    tracker = Mock(step=lambda rgb: [CoarseMask.absent(coverage)], finish=list)
-    monkeypatch.setattr(mask_track, "start_tracker", lambda *_: tracker)
-    filmed = new("--blur", marked=range(LENGTH - 2))
-    made = result()
-    assert all(cv2.Laplacian(rgb, cv2.CV_32F).std() < 2 for rgb in made[-2:])
-    np.testing.assert_array_equal(made[-3, :10], filmed[-3][:10])
-    assert f"frames {LENGTH - 2}-{LENGTH - 1} are wholly blurred" in paths.warnings(Path("reports/shot")).read_text()
-    visualize.save(paths.things("shot") / f"square/frame_{LENGTH - 2}.png", 0 * MASKS[0])
-    np.testing.assert_array_equal(result()[-2:], filmed[-2:])
+def test_an_alpha_channel_does_not_show_what_is_blurred(project):
+    rgba = np.zeros((*MASKS[0].shape, 4), np.uint8)
+    rgba[44:66:4, 24:46] = rgba[80:, 120:] = 0, 0, 0, 255  # black text, and a corner that stays
+    Path("shot").mkdir()
+    for t in range(2):
+        Image.fromarray(rgba).save(f"shot/{t}.png")
+    save(Path("text"), dict.fromkeys(range(2), cv2.merge([MASKS[0]] * 3)))
+    main(["new", "shot", "--task", "edit", "--name", "shot", "--quick", "--blur", "text"])
+    change_params(paths.PARAMS, {"machine": IN_PROCESS})
+    result()
+    main(["synthesize", "--model", "shot", "--video", "shot", "--out", "again.mov", "--lossless", "again"])
+    for path in ("again.mov", "again"):
+        _, alpha = next(iter(vid2vid.read_video(path).stored()))[1].in_8_bits()
+        assert alpha[:75].max() == 0 and alpha[80:, 120:].min() == 255
+    vid2vid.write_video("python.mov", vid2vid.load("shot").translate("shot"), like="shot")
+    assert not vid2vid.read_video("python.mov").format.has_alpha
 
 
 @pytest.mark.slow
@@ -224,6 +229,9 @@ def test_over_exposed_text_is_gone_from_what_is_hidden(project, option, pixels):
     main(["synthesize", "--model", "shot", "--video", "shot.mkv", "--out", "again.mov", "--lossless", "again"])
     vid2vid.write_video("python.mp4", np.stack(list(vid2vid.load("shot").translate("shot.mkv"))), like="shot.mkv")
     assert contrast_of_text("shot.mkv") >= 16
+    with pytest.raises(SystemExit, match="an export of shot would show what thing hides"):
+        main(["export", "shot", "model"])
+    assert not Path("model").exists()
     written = [*map(str, Path("reports/shot").glob("result.m*")), "again.mov", "again", "python.mp4"]
     written += ["reports/shot/media/before.mp4"] * (option != "--cut-out")
     assert [
@@ -240,14 +248,17 @@ def test_masks_that_are_counted_from_one_get_their_frames(project):
     np.testing.assert_array_equal(np.asarray(Image.open("data/shot.things/square/frame_0000.png"))[..., 0], MASKS[0])
 
 
-def test_masks_of_nearly_all_get_a_notice_and_those_of_all_are_refused(project, capsys):
+def test_inverted_masks_and_those_of_the_whole_frame_are_refused(project):
     video.write_mp4(Path("shot.mp4"), FILMED, "25/1", 4)
     visualize.save(Path("all_0.png"), np.full_like(MASKS[0], 255))
-    visualize.save(Path("most_0.png"), ~MASKS[0])
+    bust = cv2.ellipse(0 * MASKS[0], (80, 70), (60, 65), 0, 0, 360, 255, -1)  # 63 % of the frame
+    visualize.save(Path("bust_0.png"), bust)
+    visualize.save(Path("inverted_0.png"), ~bust)
     with pytest.raises(SystemExit, match="all_0.png covers the whole frame"):
         main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--remove", "all_0.png"])
-    main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--quick", "--blur", "most_0.png"])
-    assert "a mask of most covers 94% of the frame" in capsys.readouterr().err
+    with pytest.raises(SystemExit, match="inverted_0.png seems to be inverted"):
+        main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--blur", "inverted_0.png"])
+    main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--quick", "--blur", "bust_0.png"])
 
 
 @pytest.mark.slow

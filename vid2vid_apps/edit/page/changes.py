@@ -35,6 +35,7 @@ from vid2vid_apps.edit.page.preview import EditPreview
 from vid2vid_apps.edit.page.selection import ClickSelection
 from vid2vid_apps.edit.page.so_far import FollowedSoFar
 from vid2vid_apps.edit.paint.decal import Decal, Region
+from vid2vid_apps.edit.things.mask_files import read_things
 
 Path2D = Annotated[list[Point], Field(min_length=1)]
 Width = Annotated[float, Field(gt=0, le=2000)]
@@ -131,11 +132,6 @@ class Changes:
         mask, line = self._mask(thing, t), drawing.line(points, width, self._size)
         return self._put_mask(thing, t, cv2.max(mask, line) if add else cv2.min(mask, ~line))
 
-    def not_here(self, t: int, thing: str) -> dict[str, Any]:
-        """Gives the thing an empty mask in frame t."""
-        self._require_thing(thing)
-        return self._put_mask(thing, t, self._mask(None, t))
-
     def delete_mask(self, t: int, thing: str) -> None:
         """Deletes a thing's mask of frame t, unless it is its last one. The frame then follows another mask."""
         self._require_thing(thing)
@@ -147,6 +143,11 @@ class Changes:
 
     def set_thing(self, thing: str, settings: params.Thing) -> None:
         self._require_thing(thing)
+        folder = self._files.things_folder
+        masks = [
+            file.relative_to(folder).as_posix() for file in self._files.versions() if folder / thing in file.parents
+        ]
+        read_things(folder, masks, {thing: settings}, self._files.recording)  # it refuses what a run would refuse
         with self._files.changing() as step:
             step.things[thing] = settings.as_settings()
 
@@ -309,6 +310,11 @@ class Changes:
             if thing is None:
                 thing = next(name for n in count(1) if not (files.things_folder / (name := f"thing-{n}")).exists())
                 step.things[thing] = {"do": "mask"}
+            elif mask.any():  # the user was wrong about this range, so none of it counts
+                settings = files.source().things[thing]
+                kept = [[first, last] for first, last in settings.absent if not first <= self._numbers[t] <= last]
+                if kept != settings.absent:
+                    step.things[thing] = settings.model_copy(update={"absent": kept}).as_settings()
             folder = files.things_folder / thing
             step.files = dict.fromkeys(files.files_of_frame(folder, t))  # None deletes the older masks of this frame
             step.files[files.new_file(folder, t)] = encode_png(mask)

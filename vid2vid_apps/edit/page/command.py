@@ -23,6 +23,7 @@ from pipeline.io.video.writing import describe_picture_losses
 from pipeline.params.file import load
 from pipeline.project import demos, edit_params
 from pipeline.project.create import create_if_missing
+from pipeline.runtime.hashing import key_of
 from pipeline.runtime.progress import notice_all
 from pipeline.web import local_page
 from vid2vid_apps.edit import new as new_edit
@@ -87,6 +88,7 @@ def application(dataset: str, folder: Path) -> Starlette:
     footage, train = CachedFootage(recording, machine.device), all_params.entry(dataset).train
     about = {
         "name": dataset,
+        "id": key_of({"project": str(Path.cwd()), "dataset": dataset, "footage": source.path}),
         "width": recording.width,
         "height": recording.height,
         "numbers": [*recording.numbers],

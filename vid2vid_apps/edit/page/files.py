@@ -34,7 +34,6 @@ class SavedEdit:
     strokes: dict[int, Strokes]
     keyframes: Versions
     """Keyframes take longer to read, so that is a job."""
-    notices: list[str]
 
 
 @dataclass
@@ -89,7 +88,7 @@ class Files:
             source, versions = self.source(), self.versions()
             masks = {file: version for file, version in versions.items() if file.is_relative_to(self.things_folder)}
             names = [file.relative_to(self.things_folder).as_posix() for file in masks]
-            things, notices = self._cached(
+            things = self._cached(
                 "things",
                 (masks, source.things),
                 lambda: read_things(self.things_folder, names, source.things, self.recording),
@@ -100,7 +99,7 @@ class Files:
                 for file, version in versions.items()
                 if file.is_relative_to(self.keyframes_folder) and not is_strokes_file(file.name)
             }
-            return SavedEdit(source, things, strokes, keyframes, notices)
+            return SavedEdit(source, things, strokes, keyframes)
 
     def stroke_files(self) -> dict[int, Path]:
         names = [file.relative_to(self.keyframes_folder).as_posix() for file in _images_in(self.keyframes_folder)]

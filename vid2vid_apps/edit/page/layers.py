@@ -168,7 +168,7 @@ class ShotLayers:
         return edit.with_strokes(dict(sorted(keyframes.items())))
 
     def _track_ids(self, things: Sequence[FollowedThing]) -> Hashable:
-        return tuple(_id_of(thing.job) for thing in self.things if thing in things)
+        return tuple((_id_of(thing.job), frozenset(thing.absent)) for thing in self.things if thing in things)
 
     def _cancellable_shot(self, job: PageJob) -> Shot:
         """Returns the shot with a reader that lets the job pause or end at each frame."""
@@ -180,9 +180,10 @@ class ShotLayers:
 
     def _follow_thing(self, thing: MarkedThing) -> FollowedSoFar:
         """Asks for the job that follows a thing through the shot, and returns the thing with what is known so far."""
+        anchors = thing.anchors(self.shot.frames)
 
         def follow(job: PageJob) -> MaskTrack:
-            track = job.result = MaskTrack(thing.masks, self._cancellable_shot(job), still=thing.settings.still)
+            track = job.result = MaskTrack(anchors, self._cancellable_shot(job), still=thing.settings.still)
             for done, _ in enumerate(job.with_progress(track.follow(), len(self.shot.frames))):
                 if not done:  # the stored frames come first
                     job.reused = sum(t in track for t in self.shot.frames) / len(self.shot.frames)
@@ -198,7 +199,7 @@ class ShotLayers:
             "thing",
             self._id,
             thing.settings.still,
-            tuple((t, pixel_hash(mask)) for t, mask in thing.masks.items()),
+            tuple((t, pixel_hash(mask)) for t, mask in anchors.items()),
         )
         priority = Priority.THING if self.shot.is_surveyed else Priority.BEFORE_CUTS
         return FollowedSoFar(

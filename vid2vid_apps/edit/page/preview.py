@@ -169,7 +169,7 @@ class EditPreview:
         self.jobs.cancel_others()
         self.keyframe_files = files
         self.problems = [problem for problem in (self._problem, *(job.problem for job in self.jobs)) if problem]
-        self.notices = [*self._losses, *self.saved.notices, *(line for job in self.jobs for line in job.notices)]
+        self.notices = [*self._losses, *(line for job in self.jobs for line in job.notices)]
         self._find_outdated()
 
     def _read_keyframe(self, file: Path, job: PageJob) -> dict[int, Keyframe]:

@@ -13,9 +13,14 @@ from pipeline.errors import InputError
 from pipeline.runtime import progress
 from vid2vid_apps.edit.page.jobs import Priority
 from vid2vid_apps.edit.page.preview import EditPreview
+from vid2vid_apps.edit.things.thing import require_hidden
 
 STAGES = ("clips", "train", "synthesize", "evaluate", "report")
 """Those of an edit that take time."""
+ADVICE = "select {name}, click it where it is in view, and press “It is not in this frame” where it is not"
+STAGE_END = re.compile(r"\w+@\S+: \d+ computed, ")
+SUMMARY = re.compile(r"\w+@\S+  +\w|\d+ stages? ran, ")
+"""The table of stages that follows an error."""
 BAR = re.compile(r"(?P<name>[^:]+): (?P<done>\d+)/(?P<total>\d+), (.* left|still running)")
 
 
@@ -43,11 +48,18 @@ class PipelineRun:
                 self._process.terminate()
         self._thread.join()
 
+    def reason(self) -> list[str]:
+        """Returns why the run has failed: what it has printed after the end of its last stage."""
+        start = max((n + 1 for n, line in enumerate(self.lines) if STAGE_END.match(line)), default=0)
+        return [line for line in self.lines[start:] if not SUMMARY.match(line)]
+
     def _run(self) -> None:
         status = 1
         try:
             status = self._run_process()
-        except (InputError, OSError) as error:
+        except InputError as error:
+            self.lines.append(str(error))
+        except OSError as error:
             self.lines.append(f"the pipeline cannot be started: {error}")
         finally:
             try:
@@ -61,6 +73,8 @@ class PipelineRun:
         needed = Priority.BACKGROUND if self.last_stage == "report" else Priority.THING
         while not self._is_cancelled and self._preview.is_preparing(needed):
             time.sleep(0.1)
+        if self.last_stage == "report":
+            require_hidden((thing for layers in self._preview.shots for thing in layers.things), ADVICE)
         command = [sys.executable, "-m", "pipeline", "run", self._preview.files.dataset, "--stage", self.last_stage]
         variables = os.environ | {progress.LOG_INTERVAL: "0.5", "PYTHONUNBUFFERED": "1"}
         with self._starting:

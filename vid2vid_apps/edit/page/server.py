@@ -70,6 +70,7 @@ class Page:
         self._selection.stop()
 
     def _state(self, request: Request) -> Response:
+        self._require_own_page(request)
         if (playhead := request.query_params.get("playhead", "")).isdigit():
             self._preview.playhead = int(playhead)
         described, valid_until = self._described
@@ -103,6 +104,7 @@ class Page:
 
     async def _change(self, request: Request) -> Response:
         """Calls a method of `Changes`. The answer has the revision of the state that shows the change."""
+        self._require_own_page(request)
         name = request.path_params["name"]
         with reading_request():
             arguments = {**await request.json()}
@@ -122,6 +124,7 @@ class Page:
         return JSONResponse(await run_in_threadpool(change))
 
     def _start_or_cancel(self, request: Request) -> Response:
+        self._require_own_page(request)
         action = request.path_params["action"]
         with self._changing:
             if action == "cancel" and self._run:
@@ -131,6 +134,11 @@ class Page:
                 self._run = PipelineRun(self._preview, action, self._preview.after_run)
             self._described = {}, 0.0
         return JSONResponse({})
+
+    def _require_own_page(self, request: Request) -> None:
+        """Refuses a tab of another edit, whose server had the same port."""
+        if request.query_params.get("edit", self._about["id"]) != self._about["id"]:
+            raise InputError(f"this tab shows another video, but the server now edits {self._about['name']}: reload it")
 
     def _require_no_run(self) -> None:
         if self._run and self._run.state == "running":

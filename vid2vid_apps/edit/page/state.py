@@ -78,6 +78,7 @@ def _describe_things(preview: EditPreview, shots: list[ShotLayers]) -> Iterator[
                 if t in instance.frames and instance.is_known(t)
             ),
             "unsure": _ranges(t for instance in followed for t in instance.shot.frames if instance.coverage(t) < LOST),
+            "absent": _ranges(t for instance in followed for t in sorted(instance.absent)),
             "range": _first_and_last(thing.frames, len(preview.stamps)),
         }
 
@@ -129,7 +130,7 @@ def _describe_run(run: PipelineRun, preview: EditPreview) -> dict[str, Any]:
         "isSaving": run.last_stage == "report",
         "detail": run.detail,
         "progress": (stages.index(run.stage) + run.progress) / len(stages) if run.stage in stages else 0.0,
-        "lines": run.lines[-SHOWN_LINES:] if run.state == "failed" else [],
+        "lines": run.reason()[-SHOWN_LINES:] if run.state == "failed" else [],
         "files": [
             {"name": file.name, "about": about}
             for name, about in RESULTS.items()

@@ -3,6 +3,8 @@
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+import numpy as np
+
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io.annotations.mask_files import read_masks
@@ -12,45 +14,58 @@ from pipeline.vision.masks import Mask
 from vid2vid_apps.edit.layers import frames_between
 from vid2vid_apps.edit.things.thing import MarkedThing
 
-SUSPICIOUS_SHARE = 0.75
-"""A mask that covers more of the frame gets a notice. It is below 1 to allow for letterbox bars."""
+INVERTED_BORDER, INVERTED_AREA = 0.6, 0.25
+"""A mask is taken for black on white if it covers more than these shares of the frame's border and of its area."""
 
 
 def read_things(
     folder: Path, files: Sequence[str], settings: Mapping[str, params.Thing], recording: Recording
-) -> tuple[list[MarkedThing], list[str]]:
-    """Returns the things of `source.things`, and notices.
+) -> list[MarkedThing]:
+    """Returns the things of `source.things`. `files` are the images in the folder, which has a subfolder for each.
 
-    `files` are the images in the folder, which has a subfolder for each thing.
+    A mask that belongs to no thing is an error, because it may be meant to hide somebody.
     """
-    things, notices, numbers = [], [], recording.numbers
+    things, numbers = [], recording.numbers
     for name, thing in settings.items():
         if not (own_files := [folder / file for file in files if file.startswith(f"{name}/")]):
             raise InputError(
                 f"source.things names {name}, but {folder / name} has no mask: save one there, as in frame_0010.png"
             )
-        if not (frames := frames_between(thing.frames, numbers)):
+        frames, *absent = (frames_between(ends, numbers) for ends in (thing.frames, *thing.absent))
+        if not (frames and all(absent)):
             raise InputError(
-                f"source.things.{name}.frames has none of the frames, which are {numbers[0]} to {numbers[-1]}"
+                f"source.things.{name}.{'absent' if frames else 'frames'} has a range with none of the frames, "
+                f"which are {numbers[0]} to {numbers[-1]}"
             )
-        masks = read_masks(files_by_frame(own_files, recording), recording.size)
-        things.append(MarkedThing(name, thing, masks, frames))
-        notices += oversize_notices(masks, name)
-    for name in sorted({file.partition("/")[0] for file in files} - settings.keys()):
-        advice = (
-            "add it to source.things in params.yaml"
-            if (folder / name).is_dir()
-            else "move it into the folder of its thing"
+        by_frame = files_by_frame(own_files, recording)
+        masks = read_masks(by_frame, recording.size)
+        if thing.hides_footage:
+            require_white_on_black(masks, by_frame)
+        if seen := [t for t, mask in masks.items() if any(t in span for span in absent) and mask.any()]:
+            raise InputError(
+                f"source.things.{name}.absent includes frame {numbers[seen[0]]}, in which {by_frame[seen[0]]} marks "
+                "it: shorten that range, or remove the mask"
+            )
+        things.append(MarkedThing(name, thing, masks, frames, absent))
+    if unused := sorted({file.partition("/")[0] for file in files} - settings.keys()):
+        path = folder / unused[0]
+        advice = f"add `{path.name}: blur` or another action to source.things in params.yaml"
+        raise InputError(
+            f"nothing is done with {path}: {advice if path.is_dir() else 'put it into the folder of its thing'}, "
+            "or move it away"
         )
-        notices.append(f"nothing is done with {folder.name}/{name}: {advice}")
-    return things, notices
+    return things
 
 
-def oversize_notices(masks: Mapping[int, Mask], name: str) -> list[str]:
-    """Returns a notice if black and white may be swapped."""
-    share = max(float((mask > 127).mean()) for mask in masks.values())
-    advice = "the thing must be white on black; if it is black, invert the file"
-    return [f"a mask of {name} covers {share:.0%} of the frame: {advice}"] if share > SUSPICIOUS_SHARE else []
+def require_white_on_black(masks: Mapping[int, Mask], files: Mapping[int, Path]) -> None:
+    """Raises InputError if a mask seems to be inverted. A blur would then hide all but the face."""
+    for t, mask in masks.items():
+        border = np.concatenate([mask[0], mask[-1], mask[:, 0], mask[:, -1]])
+        if (border > 127).mean() > INVERTED_BORDER and (mask > 127).mean() > INVERTED_AREA:
+            raise InputError(
+                f"{files[t]} seems to be inverted, because it covers most of the frame's border: mark the thing "
+                "itself, white on black; `invert: true` then blurs or cuts out all else"
+            )
 
 
 def files_by_frame(files: Sequence[Path], recording: Recording, *, may_shift: bool = False) -> dict[int, Path]:

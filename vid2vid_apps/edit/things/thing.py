@@ -1,5 +1,6 @@
 """A thing is a name, masks of one or more frames, and what is done with it."""
 
+from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property, reduce
@@ -11,15 +12,20 @@ import numpy as np
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture, resized
+from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.progress import track
 from pipeline.vision.masks import Mask
 from vid2vid_apps.edit.layers import ALWAYS
-from vid2vid_apps.shared.shots import LOST, Shot
+from vid2vid_apps.shared.shots import Shot
 from vid2vid_apps.shared.tracking.mask_track import MaskTrack
 from vid2vid_apps.shared.tracking.steady_matte import SteadyMattes, frames_around
 
 WHOLE = 0.9
 """A mask with less than this share of the area that it has in a nearby frame may lack a part, such as a head."""
+ADVICE = (
+    "where it is in view, add a mask such as {name}/frame_{number:04d}.png, and where it is not, list the frames in "
+    "source.things.{name}.absent as [[FIRST, LAST]]; `vid2vid edit` does both"
+)
 
 
 @dataclass(frozen=True)
@@ -30,6 +36,8 @@ class MarkedThing:
     """By their frame."""
     frames: range = ALWAYS
     """Where something is done with it."""
+    absent: Sequence[range] = ()
+    """The frames in which the user says that it cannot be seen."""
 
     def restrict_to_shot(self, shot: range) -> MarkedThing:
         """Returns the thing with only the masks of this shot.
@@ -45,7 +53,20 @@ class MarkedThing:
     def moved(self, offset: int, size: tuple[int, ...]) -> MarkedThing:
         """Returns the thing in a copy of its footage that has another start and size."""
         masks = {t + offset: resized(mask, size) for t, mask in self.masks.items()}
-        return replace(self, masks=masks, frames=range(self.frames.start + offset, self.frames.stop + offset))
+        frames, *absent = (range(span.start + offset, span.stop + offset) for span in (self.frames, *self.absent))
+        return replace(self, masks=masks, frames=frames, absent=absent)
+
+    def anchors(self, shot: range) -> Mapping[int, Mask]:
+        """Returns the masks for the tracker in a shot.
+
+        The tracking of a hidden thing stops where it is absent, at empty masks.
+        """
+        masks = self.restrict_to_shot(shot).masks
+        if not masks or self.settings.still or not self.settings.hides_footage:
+            return masks
+        spans = (range(max(span.start, shot.start), min(span.stop, shot.stop)) for span in self.absent)
+        ends = [t for span in spans if span for t in (span[0], span[-1])]
+        return dict.fromkeys(ends, np.zeros_like(next(iter(masks.values())))) | dict(masks)
 
 
 class FollowedThing:
@@ -55,11 +76,15 @@ class FollowedThing:
         self.name, self.settings, self.frames, self.shot = thing.name, thing.settings, thing.frames, shot
         self.masks = thing.restrict_to_shot(shot.frames).masks
         """The masks that were given. Without any, the thing is not in this shot."""
+        self.absent = {t for span in thing.absent for t in span if t in shot.frames}
+        self._anchors = thing.anchors(shot.frames)
         self._steady = SteadyMattes(shot)
         self._is_blurred = self.settings.do == "blur" and not self.settings.invert
 
     def mask(self, t: int) -> Mask:
         """Returns 255 inside the thing, and 0 outside."""
+        if t in self.absent:
+            return self._empty_mask
         if t in self.masks:
             return cv2.threshold(self.masks[t], 127, 255, cv2.THRESH_BINARY)[1]
         mask_track = self._track_at(t)
@@ -67,6 +92,8 @@ class FollowedThing:
 
     def matte(self, t: int, rgb: Picture) -> Mask:
         """Returns the mask with soft edges. `rgb` is frame t."""
+        if t in self.absent:
+            return self._empty_mask
         return self._steady.at(t, self._single_matte) if self._is_steadied(t) else self._single_matte(t, rgb)
 
     def _is_steadied(self, t: int) -> bool:
@@ -79,16 +106,27 @@ class FollowedThing:
         return self.mask(t) if mask_track is None else mask_track.matte(t, rgb)
 
     def coverage(self, t: int) -> float:
-        """Returns how sure the outline is. Only an empty mask, not the tracker, can say that a blur may end."""
+        """Returns how sure the outline is."""
+        if self.may_reveal(t):
+            return 0.0
         mask_track = self._track_at(t)
-        if mask_track is None or t not in self.frames:
-            return 1.0
-        return 0.0 if self._is_blurred and mask_track.has_vanished(t) else mask_track.coverage(t)
+        return mask_track.coverage(t) if mask_track and t in self.frames and t not in self.absent else 1.0
+
+    def may_reveal(self, t: int) -> bool:
+        """Returns whether frame t may show what is to be blurred or removed.
+
+        It is safe if its mask is sure, or if the user says that the thing is absent. The tracker cannot say that.
+        """
+        is_hiding = self.settings.hides_itself or self.settings.do == "blur"
+        if not is_hiding or t not in self.frames or t in self.absent:
+            return False
+        if (mask_track := self._track_at(t)) is None:
+            return self.settings.hides_itself and not self.masks
+        # If all but the thing is blurred, an empty mask reveals nothing.
+        return not mask_track.is_sure(t) and (self.settings.hides_itself or bool(mask_track.mask(t).any()))
 
     def safe_matte(self, t: int, matte: Mask) -> Mask:
-        """Returns `matte`, changed so that a blur hides more where its tracking is unsure, up to the whole frame."""
-        if self.settings.do == "blur" and self.coverage(t) < LOST:
-            return np.full_like(matte, 0 if self.settings.invert else 255)
+        """Returns `matte`. That of a blur also gets the parts that the tracker misses in this frame."""
         if self._is_blurred and t not in self.masks and not self.settings.still and matte.any():
             around = [self.mask(other) for other in frames_around(t, self.shot)]
             if cv2.countNonZero(self.mask(t)) < WHOLE * max(map(cv2.countNonZero, around)):
@@ -109,7 +147,7 @@ class FollowedThing:
 
     @cached_property
     def _track(self) -> MaskTrack:
-        mask_track = MaskTrack(self.masks, self.shot, still=self.settings.still)
+        mask_track = MaskTrack(self._anchors, self.shot, still=self.settings.still)
         for _ in track(mask_track.follow(), self.shot.title(f"tracking {self.name}"), len(self.shot.frames)):
             pass
         return mask_track
@@ -120,17 +158,20 @@ class FollowedThing:
         return np.zeros(image.shape[:2], np.uint8)
 
 
-def require_masks(things: Sequence[MarkedThing], shots: Sequence[range], numbers: Sequence[int]) -> None:
-    """Raises InputError if a thing that is to be hidden has no mask in one of the shots."""
-    for thing in (thing for thing in things if thing.settings.hides_itself):
-        active = (shot for shot in shots if shot.start < thing.frames.stop and thing.frames.start < shot.stop)
-        if unmarked := [shot for shot in active if not thing.restrict_to_shot(shot).masks]:
-            listed = ", ".join(f"{numbers[shot[0]]}-{numbers[shot[-1]]}" for shot in unmarked)
-            raise InputError(
-                f"{thing.name} has no mask in the shots of frames {listed}, so it could be seen there: "
-                f"for one frame of each, save a mask such as {thing.name}/frame_{numbers[unmarked[0][0]]:04d}.png "
-                "beside its others, all black if it is not in that shot, or mark it in `vid2vid edit`"
-            )
+def require_hidden(things: Iterable[FollowedThing], advice: str = ADVICE) -> None:
+    """Raises InputError if a frame may show what is to be hidden. A thing may be listed for each of several shots."""
+    revealing = defaultdict[str, list[int]](list)
+    for thing in things:
+        numbers = thing.shot.numbers or range(thing.shot.frames.stop)
+        revealing[thing.name] += [numbers[t] for t in thing.shot.frames if thing.may_reveal(t)]
+    problems = [
+        f"there is no result, because {name} has no sure mask in frame{'s' * (len(frames) > 1)} "
+        f"{format_frames(frames)}: " + advice.format(name=name, number=frames[0])
+        for name, frames in revealing.items()
+        if frames
+    ]
+    if problems:
+        raise InputError("\n".join(problems))
 
 
 def joint_mask(things: Sequence[FollowedThing], t: int) -> Mask:
@@ -145,6 +186,7 @@ def to_json(things: Sequence[MarkedThing]) -> list[dict[str, Any]]:
             "settings": thing.settings.key_fields(),
             "masks": [*thing.masks],
             "frames": [thing.frames.start, thing.frames.stop],
+            "absent": [[span.start, span.stop] for span in thing.absent],
         }
         for thing in things
     ]
@@ -163,6 +205,7 @@ def from_json(descriptions: Sequence[dict[str, Any]], masks: Iterable[Mask]) -> 
             params.Thing.from_key_fields(entry["settings"]),
             {t: next(masks) for t in entry["masks"]},
             range(*entry["frames"]),
+            [range(*ends) for ends in entry.get("absent", ())],
         )
         for entry in descriptions
     ]

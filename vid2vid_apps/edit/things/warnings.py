@@ -11,7 +11,6 @@ from vid2vid_apps.shared.shots import LOST
 UNMARKED = "{name} is not followed in frames {frames}, because their shot has no mask: add one if it is there"
 UNSURE = "{name} is lost or unsure in frames {frames}: look at them, and add a mask of one that is wrong"
 PAINT_UNSURE = "the {name} is lost or unsure in frames {frames}: paint it in one of them, too"
-ALL_BLURRED = "frames {frames} are wholly blurred, as {name} is lost or unsure: add a mask, empty if it has left"
 WEAK = "the blur of {name} is too weak to hide a face in frames {frames}: for that, set its strength to 1 or more"
 
 
@@ -27,13 +26,13 @@ class Warnings:
         for name, coverage in drawn.coverage.items():
             if coverage < LOST and name.startswith("paint"):
                 self._frames[name, PAINT_UNSURE].append(number)
-        for thing in (thing for thing in self._things if t in thing.frames):
+        for thing in (thing for thing in self._things if t in thing.frames and t not in thing.absent):
             if thing.settings.do == "blur" and thing.settings.strength < 1 and not thing.settings.invert:
                 self._frames[thing.name, WEAK].append(number)
             if not thing.masks:
                 self._frames[thing.name, UNMARKED].append(number)
             elif drawn.coverage[coverage_name(thing.name)] < LOST:
-                self._frames[thing.name, ALL_BLURRED if thing.settings.do == "blur" else UNSURE].append(number)
+                self._frames[thing.name, UNSURE].append(number)
 
     def __iter__(self) -> Iterator[str]:
         """Returns the warnings. Each names all its frames, however many there are."""

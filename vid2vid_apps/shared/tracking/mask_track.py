@@ -2,11 +2,10 @@
 
 From each mask, one sweep goes forwards and one backwards.
 A sweep ends halfway to the next mask, or at the end of the shot.
-An empty mask says that the object is not there.
+An empty mask says that the object is not in its frame.
 It starts no sweep, and the sweep of its neighbour goes all the way up to it.
 """
 
-from bisect import bisect
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from importlib import import_module
@@ -68,9 +67,10 @@ class MaskTrack:
         self._shape = next(iter(masks.values())).shape
         self._sweeps = [] if still else _plan_sweeps(self._masks, shot.frames)
         followed = {t for sweep in self._sweeps for t in sweep.frames}
-        self._known: dict[int, Mask | CoarseMask] = {
-            t: self._masks[self._nearest(t)] for t in shot.frames if t not in followed
-        }
+        nearest = {t: self._nearest(t) for t in shot.frames if t not in followed}
+        self._known: dict[int, Mask | CoarseMask] = {t: self._masks[marked] for t, marked in nearest.items()}
+        visible = {t for t, mask in masks.items() if mask.any()}
+        self._sure = {t for t, marked in nearest.items() if t == marked or marked in visible}
 
     def follow(self) -> Iterator[int]:
         """Yields each frame of the shot once it is known: first those that need no work, then outwards from the masks.
@@ -99,13 +99,12 @@ class MaskTrack:
         known = self._known[t]
         return known.coverage if isinstance(known, CoarseMask) else 1.0
 
-    def has_vanished(self, t: int) -> bool:
-        """Returns whether the object is not seen in frame t, although neither mask next to that frame is empty."""
-        known = self._known[t]
-        if not isinstance(known, CoarseMask) or known.is_visible:
-            return False
-        after = bisect([*self._masks], t)
-        return all(mask.any() for mask in [*self._masks.values()][max(after - 1, 0) : after + 1])
+    def is_sure(self, t: int) -> bool:
+        """Returns whether frame t has a given mask, or the object was tracked there without a gap or a doubt.
+
+        After either, the tracker may be on another object, however confident it is.
+        """
+        return t in self._sure
 
     def matte(self, t: int, rgb: Picture) -> Mask:
         """Returns the mask with soft edges. `rgb` is frame t."""
@@ -138,6 +137,8 @@ class MaskTrack:
         for t, coarse in zip(frames, masks, strict=True):
             sweep.masks.append(coarse)
             sweep.is_unbroken &= coarse.is_visible and coarse.coverage >= LOST
+            if sweep.is_unbroken:
+                self._sure.add(t)
             if len(sweep.masks) <= sweep.nearest or sweep.is_unbroken:
                 self._known[t] = coarse
             else:

@@ -86,7 +86,7 @@ def test_a_thing_is_set_and_deleted_with_its_masks(client):
     assert not STAMP.exists() and not load(paths.PARAMS).entry("shot").source.things
 
 
-@pytest.mark.parametrize("method", ["not_here", "delete_mask", "delete_thing"])
+@pytest.mark.parametrize("method", ["delete_mask", "delete_thing"])
 @pytest.mark.parametrize("thing", ["../../shot/a", "gone"])
 def test_only_things_of_the_data_set_can_be_changed(client, method, thing):
     before = contents("shot") | contents("data")
@@ -108,9 +108,24 @@ def test_the_last_mask_of_a_still_thing_stays_although_each_shot_has_a_copy(clie
     change(client, "delete_mask", t=1, thing="stamp")
     assert [*contents(STAMP)] == [STAMP / "frame_0001.png"]
     assert client.get("/state.json").json()["layers"][0]["marks"] == [1]
-    change(client, "not_here", t=2, thing="stamp")
+    change(client, "mend", t=2, points=[[9, 9]], width=4, thing="stamp", add=True)
     change(client, "delete_mask", t=2, thing="stamp")
     assert [*contents(STAMP)] == [STAMP / "frame_0001.png"]
+
+
+def test_a_declaration_and_a_mask_never_share_a_frame(client):
+    settings = {"do": "blur", "still": True}
+    refusal = change(client, "set_thing", thing="stamp", settings=settings | {"absent": [[0, 2]]})
+    assert "absent includes frame 1" in refusal.text
+    change(client, "set_thing", thing="stamp", settings=settings | {"absent": [[0, 0], [3, 5]]})
+    state_when(client, lambda found: not found["unfinished"])
+    change(client, "mend", t=4, points=[[9, 9]], width=4, thing="stamp", add=True)
+    assert load(paths.PARAMS).entry("shot").source.things["stamp"].absent == [[0, 0]]
+
+
+def test_a_tab_of_another_video_changes_nothing(client):
+    assert "this tab shows another video" in client.post("/changes/stroke?edit=other", json=STROKE).text
+    assert not contents(paths.keyframes("shot"))
 
 
 def test_bad_requests_get_a_sentence(client):
@@ -139,6 +154,13 @@ def test_a_run_that_cannot_start_ends_as_failed(client, monkeypatch):
     client.post("/runs/report")
     run = state_when(client, lambda found: found["run"]["state"] != "running")["run"]
     assert (run["state"], run["lines"]) == ("failed", ["the pipeline cannot be started: Cannot allocate memory"])
+
+
+def test_a_failed_run_shows_its_reason_instead_of_its_summary(client):
+    change(client, "set_thing", thing="stamp", settings={"do": "colour", "still": True})
+    client.post("/runs/report")
+    reason, log = state_when(client, lambda found: found["run"]["state"] != "running")["run"]["lines"]
+    assert "changes the colours of stamp" in reason and log.startswith("The log is")
 
 
 def test_the_estimate_leaves_out_frames_that_are_reused(monkeypatch):

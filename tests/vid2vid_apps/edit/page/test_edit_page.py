@@ -80,8 +80,8 @@ class Editor:
 
 
 @pytest.fixture
-def editor(project, serve, chromium, tmp_path):
-    video.write_mp4(Path("shot.mp4"), FILMED, "10/1", 4)
+def editor(project, serve, chromium, tmp_path, request):
+    video.write_mp4(Path("shot.mp4"), getattr(request, "param", FILMED), "10/1", 4)
     dataset = edit_page.find_or_add("shot.mp4")
     (tmp_path / "previews").mkdir()
     page, errors = chromium.new_page(), []
@@ -217,6 +217,49 @@ def test_a_clicked_thing_is_removed_corrected_and_saved(editor):
         page.get_by_text("Download shot-edited.mov").click(timeout=180_000)
     assert video.Video(download.value.path()).format.has_alpha
     assert tracks and {*paths.store().glob("*/*/track.npz")} == tracks
+
+
+@pytest.mark.parametrize("editor", [[*FILMED[2::-1], *EMPTY[3:5], *FILMED[5:]]], ids=["returns"], indirect=True)
+def test_a_blurred_thing_that_leaves_and_returns_is_saved_only_when_it_is_hidden(editor):
+    page, blur = editor.page, editor.page.get_by_role("button", name="Blur")
+
+    def refusal():
+        page.click("#save")
+        expect(page.locator("#run-title")).to_have_text("That did not work")
+        text = page.inner_text("#run-detail")
+        page.click("#run-close")
+        return text
+
+    editor.changing(page.mouse.click, *editor.place(58, 55))
+    editor.changing(blur.click)
+    blur.click()
+    page.get_by_label("Last frame").fill("")
+    page.keyboard.press("Enter")
+    assert "thing-1 has no sure mask in frames 3-7:" in refusal()
+    assert source().things["thing-1"].key_fields() == {"do": "blur"}
+
+    editor.seek(3)
+    editor.changing(page.get_by_role("button", name="It is not in this frame").click)
+    editor.seek(4)
+    editor.changing(page.locator(".absence").get_by_role("button", name="End here").click)
+    assert source().things["thing-1"].absent == [[3, 4]]
+    assert "no sure mask in frames 5-7:" in refusal()
+    lane = page.evaluate(
+        "[...Array(8).keys()].map(t => "
+        "[...timeline.getContext('2d').getImageData((t + 0.2) * timeline.width / 8, 29, 1, 1).data])"
+    )
+    assert [t for t, pixel in enumerate(lane) if pixel[:3] == [155, 162, 172]] == [3, 4]
+
+    editor.seek(7)
+    editor.changing(page.mouse.click, *editor.place(118, 55))
+    page.click("#save")
+    with page.expect_download(timeout=180_000) as download:
+        page.get_by_text("Download shot-edited.mp4").click(timeout=180_000)
+    saved = list(video.Video(download.value.path()))
+    for t, source_frame in {0: 2, 1: 1, 2: 0, 5: 5, 6: 6, 7: 7}.items():
+        inside = cv2.erode(MASKS[source_frame], np.ones((7, 7))) > 0
+        after, before = (cv2.Laplacian(rgb, cv2.CV_32F)[inside].std() for rgb in (saved[t], FILMED[source_frame]))
+        assert after < 0.2 * before
 
 
 def test_a_thing_is_renamed_and_weakly_blurred(editor):

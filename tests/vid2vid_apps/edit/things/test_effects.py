@@ -11,6 +11,7 @@ from PIL import Image
 from pydantic import ValidationError
 
 from pipeline import params
+from pipeline.errors import InputError
 from pipeline.io.annotations.mask_files import read_mask, read_masks
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import within_distance
@@ -26,10 +27,14 @@ from vid2vid_apps.shared.shots import Shot
 from vid2vid_apps.shared.tracking.coarse_mask import CoarseMask
 
 
-def edited(settings, keyframes=None, frames=ALWAYS, masks=None, filmed=FILMED):
+def edited(settings, keyframes=None, frames=ALWAYS, masks=None, filmed=FILMED, absent=()):
     shot = Shot(range(LENGTH), lambda span: (filmed[t] for t in span))
     thing = MarkedThing(
-        "square", params.Thing.model_validate(settings), dict(enumerate(MASKS)) if masks is None else masks, frames
+        "square",
+        params.Thing.model_validate(settings),
+        dict(enumerate(MASKS)) if masks is None else masks,
+        frames,
+        absent,
     )
     keyframes = {
         t: Keyframe(filmed[t], rgb, Keyframe.from_saved(filmed[t], rgb).changed, "auto")
@@ -115,6 +120,49 @@ def test_a_blur_hides_a_part_that_the_tracker_misses_in_one_frame(monkeypatch):
     monkeypatch.setattr("vid2vid_apps.shared.tracking.mask_track.start_tracker", lambda *_: tracker)
     made, missed = edited("blur", masks={0: MASKS[0]}, filmed=[FILMED[0]] * LENGTH)[1], (MASKS[0] > 0) & ~upper
     assert detail(made[3], missed) < 0.1 * detail(FILMED[0], missed)
+
+
+def track_with(monkeypatch, coverages):
+    """The tracker has the true masks, but misses the frames without a coverage."""
+
+    def step(rgb):
+        t = next(t for t, filmed in enumerate(FILMED) if filmed is rgb)
+        coverage = coverages.get(t, 0.9)
+        logits = MASKS[t] - np.float32(128)
+        return [CoarseMask.from_logits(Box(0, 0, 160, 96), logits, coverage) if coverage else CoarseMask.absent(1.0)]
+
+    tracker = Mock(step=step, finish=list)
+    monkeypatch.setattr("vid2vid_apps.shared.tracking.mask_track.start_tracker", lambda *_: tracker)
+
+
+@pytest.mark.parametrize("settings", ["blur", "remove", {"do": "cut_out", "invert": True}])
+@pytest.mark.parametrize(
+    ("coverages", "masks", "absent", "frames"),
+    [
+        pytest.param({3: None, 4: None}, {0: MASKS[0]}, [], "s 3-7", id="leaves and returns"),
+        pytest.param({5: 0.25}, {0: MASKS[0]}, [], "s 5-7", id="jumps"),
+        pytest.param({}, {0: MASKS[0]}, [range(3, 5)], "s 5-7", id="a declaration ends"),
+        pytest.param({}, {0: MASKS[0], 6: 0 * MASKS[0]}, [], " 7", id="an empty mask is of one frame"),
+        pytest.param({}, {}, [range(7)], " 7", id="no mask in the shot"),
+    ],
+)
+def test_hiding_has_no_result_where_its_mask_is_not_sure(monkeypatch, settings, coverages, masks, absent, frames):
+    track_with(monkeypatch, coverages)
+    with pytest.raises(InputError, match=f"square has no sure mask in frame{frames}: "):
+        edited(settings, masks=masks, absent=absent)
+
+
+@pytest.mark.parametrize("settings", ["blur", "#20c040", {"do": "blur", "still": True}])
+def test_nothing_is_done_exactly_where_a_thing_is_absent(monkeypatch, settings):
+    track_with(monkeypatch, {})
+    made = edited(settings, masks={0: MASKS[0], 7: MASKS[7]}, absent=[range(5, 7)])[1]
+    assert [t for t in range(LENGTH) if np.array_equal(made[t], FILMED[t])] == [5, 6]
+
+
+def test_an_unsure_mask_spares_nothing_from_a_blur(monkeypatch):
+    track_with(monkeypatch, {3: None, 4: None})
+    with pytest.raises(InputError, match="in frames 5-7:"):
+        edited({"do": "blur", "invert": True}, masks={0: MASKS[0]})
 
 
 def test_everything_but_the_thing_is_all_of_a_shot_without_it():

@@ -1,6 +1,6 @@
 // The list of things, painted regions and keyframes. There, each can be deleted, or limited to a range of frames.
 
-import { $, about, change, element, fill, last, model, onChange, seek, selectedThing, update } from './model.js';
+import { $, about, change, element, fill, isIn, last, model, onChange, seek, selectedThing, update } from './model.js';
 import { moveLogo } from './pictures.js';
 
 const DONE = { remove: 'Removed', cut_out: 'Cut out', blur: 'Blurred', colour: 'Coloured', mask: 'Selected' };
@@ -21,11 +21,15 @@ export function deleteLayer(layer) {
   if (layer.kind === 'key') change('delete_keyframe', { t: layer.marks[0] });
 }
 
-// Sets the first (0) or the last (1) frame of a layer, by its number. The other end gives way.
+// Returns a range of frame numbers with another first (0) or last (1) one. The other end gives way.
+function withEnd(range, end, to) {
+  const frames = range.with(end, Math.max(number(0), Math.min(number(last), to)));
+  return frames.with(1 - end, (end ? Math.min : Math.max)(...frames));
+}
+
+// Sets the first (0) or the last (1) frame of a layer, by its number.
 export function limit(layer, end, to) {
-  const frames = ends(layer).map(number);
-  frames[end] = Math.max(number(0), Math.min(number(last), to));
-  frames[1 - end] = (end ? Math.min : Math.max)(...frames);
+  const frames = withEnd(ends(layer).map(number), end, to);
   const wanted = frames[0] === number(0) && frames[1] === number(last) ? null : frames;
   if (layer.kind === 'thing') setThing(layer, { frames: wanted });
   if (layer.kind === 'paint') change('limit_region', { region: layer.name, frames: wanted });
@@ -38,13 +42,36 @@ function titles(layer) {
   return [layer.name, `${layer.settings.invert ? 'Everything else: ' : ''}${DONE[layer.settings.do]}${range}`];
 }
 
-function rangeFields(layer) {
-  const fields = ends(layer).flatMap((t, end) => [
-    ['From', 'To'][end],
-    element('input', { type: 'number', value: number(t), ariaLabel: ['First frame', 'Last frame'][end], onchange: event => limit(layer, end, Math.round(event.target.value)) }),
-    element('button', { textContent: ['Begin here', 'End here'][end], title: 'IO'[end], onclick: () => limit(layer, end, number(model.t)) }),
+// Returns the fields for a range of frame numbers. `setEnd` gets the end, 0 or 1, and its new number.
+function rangeFields(range, setEnd, labels, shortcuts = '') {
+  const typed = (end, field) => {
+    const to = Math.round(field.valueAsNumber);
+    field.value = range[end]; // a change builds the field again
+    if (!Number.isNaN(to)) setEnd(end, to);
+  };
+  const fields = range.flatMap((value, end) => [
+    element('span', {}, ['From', 'To'][end]),
+    element('input', { type: 'number', value, ariaLabel: labels[end], onchange: event => typed(end, event.target) }),
+    element('button', { textContent: ['Begin here', 'End here'][end], title: shortcuts[end] ?? '', onclick: () => setEnd(end, number(model.t)) }),
   ]);
-  return element('div', { className: 'range' }, ...fields.map(field => (field.nodeType ? field : element('span', {}, field))));
+  return element('div', { className: 'range' }, ...fields);
+}
+
+// Returns the ranges in which the user says that a thing cannot be seen, and the buttons that add one.
+function absences(layer) {
+  const { absent } = layer.settings, set = ranges => setThing(layer, { absent: ranges });
+  const add = (textContent, range) =>
+    element('button', { textContent, onclick: () => isIn(layer.absent, model.t) || set([...absent, range().map(number)]) });
+  const shot = () => [model.state.cuts.findLast(t => t <= model.t) ?? 0, (model.state.cuts.find(t => t > model.t) ?? last + 1) - 1];
+  const fields = (range, n) =>
+    element(
+      'div',
+      { className: 'absence' },
+      element('span', {}, 'Not in view'),
+      element('button', { className: 'icon', textContent: '✕', ariaLabel: 'Delete this absence', onclick: () => set(absent.toSpliced(n, 1)) }),
+      rangeFields(range, (end, to) => set(absent.with(n, withEnd(range, end, to))), ['First frame without it', 'Last frame without it']),
+    );
+  return [add('It is not in this frame', () => [model.t, model.t]), model.state.cuts.length && add('It is not in this shot', shot), ...absent.map(fields)];
 }
 
 async function rename(layer, field) {
@@ -65,7 +92,6 @@ function thingOptions(layer) {
   const { name: thing, settings, marks } = layer;
   const checkbox = (name, text) =>
     element('label', {}, element('input', { type: 'checkbox', checked: settings[name], onchange: event => setThing(layer, { [name]: event.target.checked }) }), text);
-  const button = (name, textContent) => element('button', { textContent, onclick: () => change(name, { thing, t: model.t }) });
   return element(
     'div',
     { className: 'more' },
@@ -74,8 +100,8 @@ function thingOptions(layer) {
     settings.do === 'blur' && strengthField(layer),
     !['remove', 'mask'].includes(settings.do) && checkbox('invert', 'Everything else instead'),
     checkbox('still', 'Do not track (time stamp)'),
-    button('not_here', 'It is not in this frame'),
-    marks.length > 1 && marks.includes(model.t) && button('delete_mask', 'Unmark this frame'),
+    marks.length > 1 && marks.includes(model.t) && element('button', { textContent: 'Unmark this frame', onclick: () => change('delete_mask', { thing, t: model.t }) }),
+    ...absences(layer),
   );
 }
 
@@ -107,7 +133,7 @@ function row(layer) {
     layer.note && element('span', { className: 'unsure' }, layer.note),
     isWeakBlur(layer) && element('span', { className: 'unsure' }, 'This blur is too weak to hide a face.'),
     layer.unsure.length && unsureButton(layer),
-    isSelected && layer.kind !== 'key' && rangeFields(layer),
+    isSelected && layer.kind !== 'key' && rangeFields(ends(layer).map(number), (end, to) => limit(layer, end, to), ['First frame', 'Last frame'], 'IO'),
     isSelected && layer.kind === 'thing' && thingOptions(layer),
     isSelected && layer.isStroke && paintOptions(layer),
   );
@@ -115,6 +141,6 @@ function row(layer) {
 
 onChange(() => {
   const { layers } = model.state;
-  fill($('layers'), [layers.map(({ followed, ...listed }) => listed), model.selected, selectedThing()?.marks.includes(model.t)], () => layers.map(row));
+  fill($('layers'), [layers.map(({ followed, ...listed }) => listed), model.state.cuts, model.selected, selectedThing()?.marks.includes(model.t)], () => layers.map(row));
   $('no-layers').hidden = layers.length > 0;
 });

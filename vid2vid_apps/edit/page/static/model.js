@@ -51,7 +51,7 @@ export async function post(path, values = {}) {
   unsaved += isChange;
   try {
     // `keepalive` finishes the request if the tab is closed. Browsers only allow it for small ones.
-    const response = await fetch(path, { method: 'POST', body, keepalive: body.length < 30000 });
+    const response = await fetch(`${path}?edit=${about.id}`, { method: 'POST', body, keepalive: body.length < 30000 });
     pollNow();
     if (response.ok) return await response.json();
     say(await response.text());
@@ -71,7 +71,7 @@ export async function change(name, values) {
 }
 
 export async function fetchState() {
-  const state = await fetch(`state.json?playhead=${model.t}`).then(response => response.json()).catch(() => null);
+  const state = await fetch(`state.json?playhead=${model.t}&edit=${about.id}`).then(response => response.json()).catch(() => null);
   const isOld = state && !model.isOffline && state.revision < model.state.revision; // a restarted server counts from 0
   if (!state) update({ isOffline: true });
   else if (!isOld && (model.isOffline || JSON.stringify(state) !== JSON.stringify(model.state))) update({ state, isOffline: false });

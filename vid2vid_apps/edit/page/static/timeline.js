@@ -1,10 +1,10 @@
-// The timeline: a ruler with the cuts, and a lane for each layer with its edited and its unsure frames.
+// The timeline: a ruler with the cuts, and a lane for each layer with its edited, unsure and absent frames.
 
 import { colourOf } from './layers.js';
 import { $, about, last, model, onChange, seek } from './model.js';
 
 const RULER = 20, LANE = 14; // in pixels
-const COLOURS = { back: '#0d0e10', text: '#9ba2ac', unsure: '#ff9f1c', unfinished: '#34373d', finished: '#3fae6a', playhead: '#5b9bff' };
+const COLOURS = { back: '#0d0e10', text: '#9ba2ac', unsure: '#ff9f1c', absent: '#9ba2ac', unfinished: '#34373d', finished: '#3fae6a', playhead: '#5b9bff' };
 const canvas = $('timeline'), context = canvas.getContext('2d');
 
 function draw() {
@@ -30,6 +30,8 @@ function draw() {
     bars(layer.followed, top, thickness, colourOf(layer));
     context.globalAlpha = 1;
     bars(layer.unsure, top, thickness, COLOURS.unsure);
+    bars(layer.absent ?? [], top, thickness, COLOURS.back);
+    bars(layer.absent ?? [], top + thickness / 2 - 1, 3, COLOURS.absent);
     layer.marks.forEach(t => drawMark(x(t + 0.5), top + thickness / 2));
   });
   context.fillStyle = '#fff';

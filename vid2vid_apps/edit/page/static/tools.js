@@ -131,9 +131,10 @@ followPen({ canvas, ring: $('ring'), brush, began, moved, ended });
 
 for (const button of $('actions').children) {
   button.onclick = () => {
-    const thing = selectedThing(), action = thing.settings.do === button.dataset.do ? 'mask' : button.dataset.do;
+    const thing = selectedThing(), action = button.dataset.do;
+    if (action === thing.settings.do) return;
     const colour = action === 'colour' ? $('thing-colour').value : null;
-    setThing(thing, { do: action, colour, shadow: action === 'remove', steady: ['cut_out', 'colour'].includes(action), invert: thing.settings.invert && !['remove', 'mask'].includes(action) });
+    setThing(thing, { do: action, colour, shadow: action === 'remove', steady: ['cut_out', 'colour'].includes(action), invert: thing.settings.invert && action !== 'remove' });
   };
 }
 for (const button of $('modes').children) button.onclick = () => ((mode = button.dataset.mode), update());
