@@ -3,19 +3,16 @@
 docs/guide/custom-code.md states the contract that this module checks.
 """
 
-import random
 import re
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from copy import deepcopy
 from pathlib import Path
 from typing import Any
 
-import numpy as np
 import torch
 import torch.nn.functional as F
 from jaxtyping import Float
-from torch import Tensor, nn
+from torch import Tensor
 from torch.nn.parameter import is_lazy
 
 from models.frame_generator import FrameGenerator
@@ -24,6 +21,7 @@ from models.reference_generator import GUIDANCE_CHANNELS
 from models.video_generator import Generated, State
 from pipeline.errors import InputError, format_names
 from pipeline.inference import extra_state
+from pipeline.inference.custom_modules import build_module, describe, evaluating, own_optimizer, seeded
 from pipeline.runtime import user_code
 
 
@@ -56,7 +54,9 @@ class CustomGenerator(FrameGenerator):
         self.arguments: dict[str, Any] = {"map_channels": map_channels, "options": options}
         """They are saved with the weights."""
         self.arguments |= {"multiple": multiple, "seed": seed, "precision": precision, "reference": reference}
-        self.module: Any = _build(file, map_channels + reference * GUIDANCE_CHANNELS, options, seed)
+        self.module: Any = build_module(
+            file, map_channels + reference * GUIDANCE_CHANNELS, options, seed, "train.generator"
+        )
         self.has_objective = hasattr(self.module, "loss")
         self._with_reference = {name for name in ("forward", "loss") if _declares_reference(self, name)}
         self.takes_unwarped = bool(self._with_reference)
@@ -123,32 +123,17 @@ class CustomGenerator(FrameGenerator):
         with self._mode(), user_code.naming_the_line(self.file):
             terms = self._call_loss(self.module, *videos, **self._keywords("loss", reference, maps))
         if not (isinstance(terms, dict) and terms):
-            raise InputError(f'{self.file}: loss must return named terms, as in {{"l1": x}}, not {_describe(terms)}')
+            raise InputError(f'{self.file}: loss must return named terms, as in {{"l1": x}}, not {describe(terms)}')
         for name, term in terms.items():
             if not re.fullmatch(r"[A-Za-z]\w*", str(name)):
                 raise InputError(f"{self.file}: loss returns the term {name!r}: name it with letters, digits and _")
             if not isinstance(term, Tensor) or term.ndim:
-                raise InputError(f"{self.file}: the term {name} is {_describe(term)}: reduce it, as with `x.mean()`")
+                raise InputError(f"{self.file}: the term {name} is {describe(term)}: reduce it, as with `x.mean()`")
         self._require_gradient(list(terms.values()), "loss")
         return {f"{name}_loss": term.float().to(real.device) for name, term in terms.items()}
 
     def own_optimizer(self) -> tuple[torch.optim.Optimizer, Any] | None:
-        if not hasattr(self.module, "optimizer"):
-            return None
-        with self.running(self.arguments["seed"]):
-            result = self.module.optimizer()
-        optimizer, scheduler = result if isinstance(result, tuple | list) and len(result) == 2 else (result, None)
-        if not isinstance(optimizer, torch.optim.Optimizer) or not (scheduler is None or hasattr(scheduler, "step")):
-            raise InputError(
-                f"{self.file}: optimizer must return a torch.optim.Optimizer, or (optimizer, scheduler), "
-                f"not {_describe(result)}"
-            )
-        if hasattr(scheduler, "param_groups"):
-            raise InputError(
-                f"{self.file}: optimizer returns two optimizers, but only one is saved and resumed: "
-                "return one, with a parameter group for each part"
-            )
-        return optimizer, scheduler
+        return own_optimizer(self.module, self.file, self.arguments["seed"])
 
     def compile(self, *arguments: Any, **keywords: Any) -> None:
         """Compiles the module and its loss, but not the loop over frames."""
@@ -202,25 +187,25 @@ class CustomGenerator(FrameGenerator):
         with user_code.naming_the_line(self.file):
             result = self.module(padded, state.past, **self._keywords("forward", reference, maps))
         if not (isinstance(result, tuple) and len(result) == 2):
-            raise InputError(f"{self.file}: forward must return (frame, state), not {_describe(result)}")
+            raise InputError(f"{self.file}: forward must return (frame, state), not {describe(result)}")
         frame, past = result
         shape = len(maps), 3, *padded.shape[-2:]
         if not (isinstance(frame, Tensor) and frame.shape == shape):
             raise InputError(
                 f"{self.file}: for maps of the shape {tuple(padded.shape)}, "
-                f"forward must return a frame of the shape {shape}, not {_describe(frame)}"
+                f"forward must return a frame of the shape {shape}, not {describe(frame)}"
             )
         height, width = maps.shape[-2:]
         return GeneratedFrame.without_warping(frame[..., :height, :width].float()), self._checked_state(past, len(maps))
 
     def _checked_state(self, past: object, batch_size: int) -> State:
         if not isinstance(past, tuple | None):
-            raise InputError(f"{self.file}: the state must be a tuple of tensors, as in (x,), not {_describe(past)}")
+            raise InputError(f"{self.file}: the state must be a tuple of tensors, as in (x,), not {describe(past)}")
         for number, part in enumerate(past or ()):
             if not (isinstance(part, Tensor) and part.shape[:1] == (batch_size,)):
                 raise InputError(
                     f"{self.file}: state[{number}] must be a tensor with the batch first, "
-                    f"which is {batch_size} here, not {_describe(part)}"
+                    f"which is {batch_size} here, not {describe(part)}"
                 )
         return State(tuple(past) if past else None)
 
@@ -233,44 +218,8 @@ class CustomGenerator(FrameGenerator):
 
     @contextmanager
     def _evaluating(self) -> Iterator[None]:
-        modes = {layer: layer.training for layer in self.modules()}  # the user may keep some layers in eval()
-        self.eval()
-        try:
-            with seeded(next(self.parameters()).device, 0):
-                yield
-        finally:
-            for layer, is_training in modes.items():
-                layer.training = is_training
-
-
-@contextmanager
-def seeded(device: torch.device, *numbers: int) -> Iterator[None]:
-    """In the block, the global random numbers of torch, NumPy and Python depend only on `numbers`."""
-    seed = int(np.random.SeedSequence(numbers).generate_state(1)[0])
-    python_state, numpy_state = random.getstate(), np.random.get_state()
-    with torch.random.fork_rng(devices=[device] if device.type == "cuda" else [], device_type="cuda"):
-        torch.default_generator.manual_seed(seed)
-        if device.type == "cuda":
-            torch.cuda.manual_seed(seed)
-        random.seed(seed)
-        np.random.seed(seed)
-        try:
+        with evaluating(self), seeded(next(self.parameters()).device, 0):
             yield
-        finally:
-            random.setstate(python_state)
-            np.random.set_state(numpy_state)
-
-
-def _build(file: Path, map_channels: int, options: dict[str, Any], seed: int) -> nn.Module:
-    with seeded(torch.device("cpu"), seed):  # the import has its own seed, because it runs once per process
-        build = user_code.bind_build(file, map_channels, options=deepcopy(options), where="train.generator")
-    with seeded(torch.device("cpu"), seed), user_code.naming_the_line(file):
-        module = build()
-    if not isinstance(module, nn.Module):
-        raise InputError(f"{file}: build must return a torch.nn.Module, not {_describe(module)}")
-    if not any(parameter.requires_grad for parameter in module.parameters()):
-        raise InputError(f"{file}: the module that build returns has no parameter to train")
-    return module
 
 
 def _declares_reference(generator: CustomGenerator, method: str) -> bool:
@@ -290,9 +239,3 @@ def _declares_reference(generator: CustomGenerator, method: str) -> bool:
 def _call_loss(module: Any, maps: Tensor, real: Tensor, **keywords: object) -> Any:
     """A compiled method would stay bound to its module, also in the copy with the averaged weights."""
     return module.loss(maps, real, **keywords)
-
-
-def _describe(value: object) -> str:
-    if isinstance(value, Tensor):
-        return f"a tensor of the shape {tuple(value.shape)}"
-    return "None" if value is None else f"a value of the type {type(value).__name__}"

@@ -85,6 +85,15 @@ class OwnLoss(Section):
         return options
 
 
+class CustomDiscriminator(OwnLoss):
+    """A discriminator that is a file of your project: see docs/guide/custom-code.md."""
+
+    weight: NonNegativeFloat = 1.0
+    """Factor of the generator's adversarial loss from it."""
+    alone: bool = False
+    """Whether it replaces the built-in discriminators."""
+
+
 def _with_text_keys(values: dict[Any, Any]) -> dict[str, Any]:
     """Renames the key 3 to `<3>`. JSON would not distinguish it from "3", but a loss does."""
     renamed = {key if isinstance(key, str) else f"<{key}>": value for key, value in values.items()}

@@ -78,6 +78,7 @@ class TrainImageGenerator(Section):
             "stop_at": None,
             "accumulate": 1,
             "losses": {},
+            "custom_discriminator": None,
             "earlier_phases": [],
             "steps": self.steps,
             "learning_rate": self.learning_rate,

@@ -1,6 +1,6 @@
 """The section `train` of params.yaml. Its larger parts are in networks.py, losses.py and phases.py."""
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
 from pathlib import Path
 from typing import Annotated, Any, ClassVar, Literal
@@ -13,7 +13,7 @@ from pydantic import (
     model_validator,
 )
 
-from pipeline.params.losses import LossName, OwnLoss, Weights
+from pipeline.params.losses import CustomDiscriminator, LossName, OwnLoss, Weights
 from pipeline.params.networks import Appearance, Discriminator, FaceDiscriminator, Generator, VideoDiscriminator
 from pipeline.params.phases import Phase, PhaseSettings, RefinerPhase, RefinerTraining
 from pipeline.params.section import Ascending, Count, CountOrZero, Few, Fraction, MayBeEmpty, Section, Size
@@ -105,7 +105,7 @@ class Checkpoints(Section):
 class Train(PhaseSettings):
     """Settings of the last phase, and those that all phases share."""
 
-    not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every", "checkpointing", "compile"})
+    not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every", "checkpointing", "compile", "quick"})
 
     generator: Generator = Generator()
     refiner: RefinerTraining | None = None
@@ -117,6 +117,8 @@ class Train(PhaseSettings):
     video_discriminator: VideoDiscriminator = VideoDiscriminator()
     face_discriminator: FaceDiscriminator | None = None
     """Only for maps with poses; null = none."""
+    custom_discriminator: CustomDiscriminator | None = None
+    """It is used in all phases with `discriminators`; null = none."""
     discriminators_see: Literal["maps_and_frames", "features"] = "features"
     """`maps_and_frames` is the paper's form, which needs thousands of steps. `features`: the features of the perceptual
     network. These discriminators help after dozens of steps, and hardly take time. The sizes of the image and video
@@ -137,7 +139,7 @@ class Train(PhaseSettings):
     """How phases with fewer scales get their smaller input. `pooling` averages frames and maps. `paper` scales frames
     bicubically and takes the nearest pixel of maps, which loses thin lines."""
     gan: Literal["lsgan", "hinge"] = "lsgan"
-    """The loss function for all discriminators; with `features`, it is always hinge."""
+    """The loss function of the discriminators. Those that see `features` always have hinge."""
     weights: Weights = Weights()
     losses: Annotated[dict[LossName, OwnLoss], MayBeEmpty] = Field(default={})
     """Custom loss terms, by their names: see docs/guide/custom-code.md."""
@@ -193,6 +195,8 @@ class Train(PhaseSettings):
     """Use gradient checkpointing. It needs less memory, but computes frames twice. `auto` turns it off in phases that
     need less than 75 % of the GPU's memory without it; on a CPU, it means true."""
     seed: CountOrZero = 0
+    quick: bool = False
+    """Whether `--quick` has written these settings. The report and the model card then say so."""
 
     @property
     def group_strides(self) -> list[int]:
@@ -200,7 +204,17 @@ class Train(PhaseSettings):
 
         With `features`, these are always successive frames.
         """
-        return self.video_discriminator.strides if self.discriminators_see == "maps_and_frames" else []
+        has_patch_gans = self.discriminators_see == "maps_and_frames" and self.has_built_in_discriminators
+        return self.video_discriminator.strides if has_patch_gans else []
+
+    @property
+    def has_built_in_discriminators(self) -> bool:
+        return not (self.custom_discriminator and self.custom_discriminator.alone)
+
+    @property
+    def has_custom_objective(self) -> bool:
+        """Whether a custom loss or discriminator sees the frames, and so their optical flow."""
+        return bool(self.own_terms() or self.custom_discriminator)
 
     @property
     def has_perceptual_network(self) -> bool:
@@ -298,6 +312,8 @@ class Train(PhaseSettings):
         fields["losses"] = {name: loss.key_fields() for name, loss in self.losses.items() if loss.weight}
         if not fields["losses"]:
             del fields["losses"]
+        if self.custom_discriminator:
+            fields["custom_discriminator"] = self.custom_discriminator.key_fields()
         if not self.early_stop:
             fields.pop("stop_at", None)
         return fields
@@ -307,13 +323,15 @@ class Train(PhaseSettings):
         return {f"{name}_loss": loss for name, loss in self.losses.items() if loss.weight}
 
     def own_files(self) -> dict[str, Path]:
-        """Returns the custom generator and losses, by their names in params.yaml."""
-        return self.generator.own_files() | self.loss_files()
+        """Returns the custom generator, losses and discriminator, by their names in params.yaml."""
+        return self.generator.own_files() | self.loss_files() | self.discriminator_files()
 
     def loss_files(self) -> dict[str, Path]:
         """Returns the custom losses, and the files that they import."""
-        files = {loss.file: loss.path for loss in self.own_terms().values()}
-        return files | {name: one for file in files.values() for name, one in user_code.tracked_imports(file).items()}
+        return _with_imports(self.own_terms().values())
+
+    def discriminator_files(self) -> dict[str, Path]:
+        return _with_imports(filter(None, [self.custom_discriminator]))
 
     def own_hashes(self) -> dict[str, str]:
         """Returns the sha256 of each of `own_files`."""
@@ -401,7 +419,14 @@ class Train(PhaseSettings):
             yield "validation.measure is perceptual, so weights.perceptual must be above 0"
         if self.validation.every and self.refiner and self.refiner.weights.get(measure) == 0:
             yield f"validation.measure is {measure}, so refiner.weights.{measure} must be above 0"
+        if self.custom_discriminator and not any(phase.discriminators for phase in self.phases()):
+            yield "custom_discriminator would never be used: set `discriminators: true` in a phase"
         if self.stop_at and self.stop_at > self.total_steps:
             yield f"stop_at is {self.stop_at}, but the training has {self.total_steps} steps: remove it"
         if self.checkpointing and self.generator.norm == "batch":
             yield "checkpointing needs generator.norm instance or paper: batch would count every frame twice"
+
+
+def _with_imports(sections: Iterable[OwnLoss]) -> dict[str, Path]:
+    files = {section.file: section.path for section in sections}
+    return files | {name: one for file in files.values() for name, one in user_code.tracked_imports(file).items()}

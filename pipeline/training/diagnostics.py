@@ -25,7 +25,7 @@ from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.params.phases import RefinerPhase
-from pipeline.training.discriminator_scores import DiscriminatorOutput
+from pipeline.training.discriminators import DiscriminatorOutput
 from pipeline.training.losses import Terms
 from pipeline.training.schedule import TrainingStep
 from pipeline.training.windows import Windows

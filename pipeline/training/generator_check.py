@@ -86,14 +86,18 @@ def rehearse(p: params.Train, kind: MapKind, size: tuple[int, int], device: str)
     return [f"{file} trains, resumes and loads on random maps of {size[0]}x{size[1]}", *check.notes, *warnings]
 
 
-def _settings(p: params.Train) -> params.Train:
-    """Returns the settings of a trial with small batches. Its only loss is L1, which needs no download or data."""
+def light_settings(p: params.Train) -> params.Train:
+    """Returns the settings with L1 as the only built-in loss, which needs no download or data."""
     weights = params.Weights(**dict.fromkeys(params.Weights.model_fields, 0.0) | {"reconstruction": 1.0})
     changes: dict[str, Any] = {"weights": weights, "discriminators_see": "maps_and_frames", "face_discriminator": None}
-    changes |= {"accumulate": min(p.accumulate, 2), "compile": False, "losses": {}}
+    changes |= {"accumulate": min(p.accumulate, 2), "compile": False, "losses": {}, "custom_discriminator": None}
+    return p.model_copy(update=changes | {"validation": p.validation.model_copy(update={"every": None})})
+
+
+def _settings(p: params.Train) -> params.Train:
+    """Returns the settings of a trial with small batches."""
     small = p.with_phases(lambda phase: {"batch_size": min(phase.batch_size, BATCH_SIZE), "discriminators": False})
-    trial = trial_settings(small, 2 * max(phase.window_frames for phase in p.phases()))
-    return trial.model_copy(update=changes | {"validation": p.validation.model_copy(update={"every": None})})
+    return light_settings(trial_settings(small, 2 * max(phase.window_frames for phase in p.phases())))
 
 
 @dataclass(frozen=True)

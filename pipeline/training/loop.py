@@ -13,13 +13,14 @@ import torch
 from models.video_generator import Generated
 from pipeline import params, paths
 from pipeline.runtime.progress import notice_all
-from pipeline.training import diagnostics, saved_steps
+from pipeline.training import collapse, diagnostics, saved_steps
 from pipeline.training.batch import Batch, StepInput, carry_over
 from pipeline.training.devices import read_numbers_later
 from pipeline.training.monitor import Monitor, preview
 from pipeline.training.parts import Part, Training
 from pipeline.training.schedule import TrainingStep, decay_starts
 from pipeline.training.timing import Stopwatch
+from pipeline.training.trainer import Diverged
 from pipeline.training.training_state import TrainingState
 
 
@@ -55,10 +56,15 @@ def fit(
             _validate_and_checkpoint(training, state, monitor, step)
 
         should_save = step.number in saved_anyway or is_stopping or step.number % p.save_every == 0
+        is_judged = step.number % diagnostics.TEST_CYCLE == 0 and step.number < schedule.steps
         # On a GPU, log each step one step later, because reading its terms waits for the GPU. Before saving, log all.
-        _write_logs(unlogged, keep=0 if should_save or devices.device.type == "cpu" else 1)
-        if should_save:
+        _write_logs(unlogged, keep=0 if should_save or is_judged or devices.device.type == "cpu" else 1)
+        has_collapsed = is_judged and devices.any(bool(monitor) and collapse.is_new(state.loss_table()))
+        if should_save or has_collapsed:
             state.save()
+        if has_collapsed:
+            devices.wait()
+            raise Diverged(collapse.describe(step, training.p))
         if is_stopping:
             _stop_together(state, monitor, signals)
             break
@@ -135,7 +141,8 @@ def _log(
         monitor.step_time(step, waited, on_gpu=state.devices.device.type == "cuda")
         monitor.status.write(state.loss_table)
         if test_terms and step.number % diagnostics.TEST_CYCLE == 0:
-            warn(diagnostics.rise_remarks(state.loss_table(), p), monitor.name)
+            losses = state.loss_table()
+            warn([*diagnostics.rise_remarks(losses, p), *collapse.remarks(losses)], monitor.name)
 
 
 def _validate(training: Training, state: TrainingState, monitor: Monitor) -> None:

@@ -3,7 +3,7 @@
 A term has one name: here, in `train.weights`, and in losses.csv. A new term that needs no other network belongs in
 `colours_and_motion`: see "Add a loss term" in CONTRIBUTING.md.
 
-discriminator_scores.py runs the discriminators.
+discriminators.py runs the discriminators.
 
 The terms are grouped into components. Each component is computed when it is called, so the training can compute its
 gradients, and free its memory, before the next one.
@@ -12,13 +12,12 @@ gradients, and free its memory, before the next one.
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
+from typing import cast
 
 import torch
 from jaxtyping import Float
 from torch import Tensor, nn
 
-from models.discriminator import MultiScaleDiscriminator
-from models.feature_discriminator import FrameDiscriminator, MotionDiscriminator
 from models.frame_generator import FrameGenerator
 from models.losses import (
     GAN_LOSSES,
@@ -34,13 +33,7 @@ from models.perceptual import PerceptualNetwork
 from models.video_generator import Generated, VideoGenerator
 from pipeline import params
 from pipeline.training.batch import StepInput, flatten_time, generated_frames
-from pipeline.training.discriminator_scores import (
-    FACE,
-    DiscriminatorOutput,
-    PerceptualFeatures,
-    feature_scores,
-    patch_scores,
-)
+from pipeline.training.discriminators import CUSTOM, Adversary, DiscriminatorOutput, PerceptualFeatures
 from pipeline.training.schedule import TrainingStep
 
 Terms = dict[str, Float[Tensor, ""]]
@@ -54,6 +47,8 @@ class Losses:
     discriminators: Terms = field(default_factory=dict)
     outputs: Mapping[str, DiscriminatorOutput] = field(default_factory=dict)
     """By the name of the discriminator."""
+    optimizer: str = Adversary.optimizer_name
+    """The one that minimizes `discriminators`."""
 
 
 def generate(generator: FrameGenerator, step_input: StepInput, p: params.Train) -> Generated:
@@ -85,26 +80,20 @@ def loss_components(
 ) -> list[Callable[[], Losses]]:
     """Returns a function for each component of the loss.
 
-    The components are: colours and motion, each PatchGAN, and all terms that use the perceptual network's features.
+    The components are: colours and motion, each discriminator of frames, and all terms that use the perceptual
+    network's features.
 
     If several components have a term of the same name, it is their sum.
     """
     phase = step_input.step.phase
     components: list[Callable[[], Losses]] = [partial(colours_and_motion, step_input, fake, p)]
-    active = dict(discriminators.items()) if phase.discriminators else {}
-    if p.face_discriminator and phase.scales < p.face_discriminator.from_scales:
-        active.pop(FACE, None)
-    for name, network in active.items():
-        _, slash, stride = name.partition("/")
-        has_input = not slash or int(stride) in step_input.batch.groups
-        if isinstance(network, MultiScaleDiscriminator) and has_input:
-            components.append(partial(_patch_gan_losses, name, network, step_input, fake, p))
+    adversaries = cast(Mapping[str, Adversary], discriminators if phase.discriminators else {})
+    active = {name: one for name, one in adversaries.items() if one.applies(step_input, p)}
+    on_features = {name: one for name, one in active.items() if one.sees_features}
+    components += [
+        partial(gan_losses, {name: active[name]}, step_input, fake, p) for name in active if name not in on_features
+    ]
     if perceptual is not None:
-        on_features = {
-            name: network
-            for name, network in active.items()
-            if isinstance(network, FrameDiscriminator | MotionDiscriminator)
-        }
         # To save memory, each sequence of the batch can be compared alone, but discriminators need all.
         num_chunks = len(fake.image) if p.checkpointing and not on_features else 1
         for chunk in range(num_chunks):
@@ -112,15 +101,8 @@ def loss_components(
     return components
 
 
-def _patch_gan_losses(
-    name: str, network: MultiScaleDiscriminator, step_input: StepInput, fake: Generated, p: params.Train
-) -> Losses:
-    """Returns the terms that come from one PatchGAN."""
-    return gan_losses({name: patch_scores(name, network, step_input, fake, p)}, step_input, p)
-
-
 def _feature_losses(
-    discriminators: dict[str, FrameDiscriminator | MotionDiscriminator],
+    discriminators: Mapping[str, Adversary],
     perceptual: PerceptualNetwork,
     step_input: StepInput,
     fake: Generated,
@@ -139,7 +121,7 @@ def _feature_losses(
     with torch.no_grad():
         real = layers_of(flatten_time(step_input.batch.real))
     features = PerceptualFeatures([layers_of(frames) for frames in generated_frames(step_input, fake, p)], real)
-    losses = gan_losses(feature_scores(discriminators, features, step_input, fake), step_input, p)
+    losses = gan_losses(discriminators, step_input, fake, p, features)
     terms = {"perceptual": perceptual_term(perceptual, features.fakes, real) / num_chunks}
     return Losses(losses.generator | terms, losses.discriminators, losses.outputs)
 
@@ -194,17 +176,35 @@ def _motion_terms(step_input: StepInput, fake: Generated, real: Float[Tensor, "b
     return terms
 
 
-def gan_losses(outputs: Mapping[str, DiscriminatorOutput], step_input: StepInput, p: params.Train) -> Losses:
-    """Turns the outputs of discriminators into their own loss terms and those of the generator."""
-    gan = GAN_LOSSES["hinge" if p.discriminators_see == "features" else p.gan]
+def gan_losses(
+    discriminators: Mapping[str, Adversary],
+    step_input: StepInput,
+    fake: Generated,
+    p: params.Train,
+    features: PerceptualFeatures | None = None,
+) -> Losses:
+    """Returns the loss terms of discriminators that have the same optimizer, and those of the generator."""
+    outputs = {name: one.judge(step_input, fake, p, features) for name, one in discriminators.items()}
     for_generator: Terms = {}
     for_discriminators: Terms = {}
     for name, output in outputs.items():
+        # With `features`, the built-in face discriminator has hinge, too.
+        gan = GAN_LOSSES["hinge" if p.discriminators_see == "features" and name != CUSTOM else p.gan]
+        own = discriminator_terms(output.fakes, output.real, gan)
+        own |= {} if output.penalty is None else {"penalty": output.penalty * len(output.fakes)}
         for_generator |= _prefix_and_scale(name, generator_terms(output.fakes, output.real, gan), output.weight)
-        for_discriminators |= _prefix_and_scale(
-            name, discriminator_terms(output.fakes, output.real, gan), output.weight
-        )
-    return Losses({} if is_warming_up(step_input.step, p) else for_generator, for_discriminators, outputs)
+        for_discriminators |= _prefix_and_scale(name, own, output.weight)
+    optimizer = next(iter(discriminators.values()), Adversary).optimizer_name
+    return Losses({} if is_warming_up(step_input.step, p) else for_generator, for_discriminators, outputs, optimizer)
+
+
+def term_weights(p: params.Train) -> dict[str, float]:
+    """Returns the factor of each term, by its name without the stride."""
+    weights = p.weights.model_dump() | {name: loss.weight for name, loss in p.own_terms().items()}
+    if p.custom_discriminator:
+        own = {"gan": p.custom_discriminator.weight, "real": 0.5, "fake": 0.5, "penalty": 1.0}
+        weights |= {f"{CUSTOM}_{name}": weight for name, weight in own.items()}
+    return weights
 
 
 def discriminator_learning_rate(p: params.Train) -> float | None:

@@ -7,8 +7,6 @@ import torch
 from torch import nn
 
 from models.blocks import initialize_as_reference
-from models.discriminator import MultiScaleDiscriminator
-from models.feature_discriminator import FrameDiscriminator, MotionDiscriminator
 from models.frame_generator import FrameGenerator
 from models.perceptual import PerceptualNetwork, mobilenet_v2, vgg19
 from models.refiner import RefinedGenerator, Refiner
@@ -25,7 +23,7 @@ from pipeline.params.training import TORCHVISION_MOBILENET
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime import user_code
-from pipeline.training.discriminator_scores import FACE, IMAGE, VIDEO
+from pipeline.training.discriminators import FACE, IMAGE, VIDEO, FrameAdversary, MotionAdversary, PatchAdversary
 from pipeline.training.training_state import read_training_state
 from pipeline.weights import path_of
 from pipeline.weights.networks import imagenet
@@ -171,19 +169,17 @@ def build_discriminators(p: params.Train, maps: MapKind, perceptual: PerceptualN
     if p.discriminators_see == "features":
         assert perceptual is not None
         if p.video_discriminator.strides:
-            networks[VIDEO] = MotionDiscriminator(perceptual.channels())
-        networks[IMAGE] = FrameDiscriminator(perceptual.channels())
+            networks[VIDEO] = MotionAdversary(perceptual.channels())
+        networks[IMAGE] = FrameAdversary(perceptual.channels())
     else:
-        networks |= {
-            f"video/{stride}": MultiScaleDiscriminator(channels=VIDEO_CHANNELS, **shared, **video)
-            for stride in p.group_strides
-        }
-        networks[IMAGE] = MultiScaleDiscriminator(channels=maps.channels + 3, **shared, **image)
+        for name in (f"{VIDEO}/{stride}" for stride in p.group_strides):
+            networks[name] = PatchAdversary(name, channels=VIDEO_CHANNELS, **shared, **video)
+        networks[IMAGE] = PatchAdversary(IMAGE, channels=maps.channels + 3, **shared, **image)
     if p.face_discriminator:
         face = p.face_discriminator.model_dump(include=set(params.Discriminator.model_fields))
-        networks[FACE] = MultiScaleDiscriminator(channels=maps.channels + 3, **shared, **face)
+        networks[FACE] = PatchAdversary(FACE, channels=maps.channels + 3, **shared, **face)
     for network in networks.values():
-        if isinstance(network, MultiScaleDiscriminator):
+        if isinstance(network, PatchAdversary):
             initialize(network, p)
     return nn.ModuleDict(networks)
 

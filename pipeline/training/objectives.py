@@ -17,9 +17,9 @@ from models.perceptual import PerceptualNetwork
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.runtime.progress import heartbeat
-from pipeline.training import diagnostics
+from pipeline.training import collapse, diagnostics
 from pipeline.training.batch import StepInput, flatten_time
-from pipeline.training.losses import Losses, Terms, generate, loss_components
+from pipeline.training.losses import Losses, Terms, generate, loss_components, term_weights
 from pipeline.training.own_losses import OwnTerm
 
 
@@ -48,7 +48,7 @@ class FrameObjective:
         self, generator: FrameGenerator, step_input: StepInput, p: params.Train, scaler: GradScaler
     ) -> StepLosses:
         is_measured = diagnostics.is_due(step_input.step)
-        weights = p.weights.model_dump() | {name: loss.weight for name, loss in p.own_terms().items()}
+        weights = term_weights(p)
 
         # Generate the frames. The losses see a copy that is detached from the generator. So each component of the
         # loss can free its memory before the next one, and the generator needs only one backward pass.
@@ -57,7 +57,7 @@ class FrameObjective:
         detached = fake.cut()
 
         # Compute one component of the loss after the other, with its gradients.
-        terms: dict[str, Terms] = {"generator": {}, "discriminator": {}}
+        terms = defaultdict[str, Terms](dict)
         norms: Terms = {}
         components = loss_components(self.discriminators, self.perceptual, step_input, detached, p)
         components += [partial(term, step_input.batch, detached) for term in self.own_terms]
@@ -68,7 +68,7 @@ class FrameObjective:
             for source, norm in new_norms.items():
                 norms[source] = torch.hypot(norm, norms.get(source, torch.zeros_like(norm)))
             _add_terms(terms["generator"], losses.generator)
-            _add_terms(terms["discriminator"], losses.discriminators)
+            _add_terms(terms[losses.optimizer], losses.discriminators)
             del losses  # with all that its gradients needed
 
         # From the gradients of the frames, compute those of the generator.
@@ -80,12 +80,14 @@ class FrameObjective:
         return StepLosses(terms, weights, fake, measured)
 
     def test_loss(self, generator: FrameGenerator, step_input: StepInput, p: params.Train) -> Terms:
-        """Returns the perceptual loss. Unlike the term of the training, it leaves out the frames before blending."""
-        if self.perceptual is None:
-            return {}
-        frames = generate(generator, step_input, p).image, step_input.batch.real
-        fake, real = (self.perceptual(shrink_for_perceptual(flatten_time(video))) for video in frames)
-        return {diagnostics.TEST_LOSS: self.perceptual.distance(fake, real)}
+        """Returns the perceptual loss, and the comparison with a flat colour. Both see only the blended frames."""
+        generated = generate(generator, step_input, p)
+        frames = flatten_time(generated.image), flatten_time(step_input.batch.real)
+        terms = collapse.measure(*frames) if generated.maps is None else {}
+        if self.perceptual is not None:
+            fake, real = (self.perceptual(shrink_for_perceptual(video)) for video in frames)
+            terms[diagnostics.TEST_LOSS] = self.perceptual.distance(fake, real)
+        return terms
 
     def _collect_gradients(
         self, losses: Losses, detached: Generated, weights: dict[str, float], *, scaler: GradScaler, by_source: bool

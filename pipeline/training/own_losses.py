@@ -7,6 +7,7 @@ from typing import Any
 
 import torch
 from torch import Tensor
+from torch.optim.optimizer import register_optimizer_step_pre_hook
 
 from models.video_generator import Generated
 from pipeline import params
@@ -26,13 +27,19 @@ class OwnTerm:
 
     def __call__(self, batch: Batch, fake: Generated) -> Losses:
         maps = batch.maps[:, -batch.real.shape[1] :]
-        with user_code.naming_the_line(self.file):
+        with user_code.naming_the_line(self.file), register_optimizer_step_pre_hook(self._refuse_training):
             value = self.function(fake.image, batch.real, maps, batch.optical_flow)
         if not isinstance(value, Tensor) or value.ndim:
             raise InputError(f"{self.file}: the loss must return a tensor with a single number, such as `x.mean()`")
         value = value.to(fake.image.device)
         # A term that is constant in this step, such as one of motion in a single frame, has no gradient of its own.
         return Losses({self.name: value.float() if value.requires_grad else value + 0 * fake.image.mean()})
+
+    def _refuse_training(self, *_: object) -> None:
+        raise InputError(
+            f"{self.file}: a loss must not train a network, which would be neither saved nor averaged over GPUs: "
+            "make it a train.custom_discriminator"
+        )
 
 
 def check_options(p: params.Train) -> None:

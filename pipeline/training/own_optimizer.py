@@ -1,4 +1,4 @@
-"""Prepares the optimizer and the scheduler that a custom generator's method `optimizer` returns."""
+"""Prepares the optimizer and the scheduler that the method `optimizer` of a custom network returns."""
 
 import warnings
 from typing import Any
@@ -46,7 +46,7 @@ def keep_initial_rates(optimizer: torch.optim.Optimizer) -> None:
     """Gives each group of an optimizer without a scheduler its rate as `initial_lr`, which our decay scales."""
     for group in optimizer.param_groups:
         if group.get("initial_lr") and not group["lr"]:
-            raise InputError(f"the generator's scheduler leaves its learning rate at 0: {RETURN_IT}")
+            raise InputError(f"your scheduler leaves its learning rate at 0: {RETURN_IT}")
         if "initial_lr" in group:
-            notice(f"warning: the generator's scheduler has no effect after its first rate: {RETURN_IT}")
+            notice(f"warning: your scheduler has no effect after its first rate: {RETURN_IT}")
         group["initial_lr"] = group["lr"]

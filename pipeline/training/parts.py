@@ -227,7 +227,7 @@ def _needs_flow(trainer: Trainer, p: params.Train) -> bool:
     """Returns whether the generator, a loss or a discriminator uses the real optical flow."""
     measures_flicker = p.weights.temporal_warp or p.validation.measure == "temporal_warp"
     judges_motion = p.group_strides or p.discriminators_see == "features"
-    in_losses = p.generator.warps or measures_flicker or judges_motion or p.own_terms()
+    in_losses = p.generator.warps or measures_flicker or judges_motion or p.has_custom_objective
     return trainer.generator.sees_real_flow or bool(in_losses and isinstance(trainer.objective, FrameObjective))
 
 

@@ -49,10 +49,10 @@ class PhaseTuner:
     def _choose(self, phase: int, numbers: list[int], plain: Tuning) -> Tuning:
         p, devices, windows = self.training.p, self.training.devices, self.training.part_of(numbers[0]).windows
         changes = {"checkpointing": self.training.settings_of(numbers[0]).checkpointing}
-        settings = p.model_copy(update=changes | {"losses": {}, "initial_weights": None})
+        settings = p.model_copy(update=changes | {"losses": {}, "custom_discriminator": None, "initial_weights": None})
         steps = partial(LateSteps, settings, windows.kind, window_size(p, windows.index), phase=phase)
         steps = partial(steps, max_frames=windows.median_frames, processes=devices.world_size, **self.networks)
-        work, allowed = partial(take_steps, steps, devices.device), allowed_tuning(p, devices.world_size)
+        work, allowed = partial(take_steps, steps, devices.device), allowed_tuning(p, phase, devices.world_size)
         check = Check(work, len(numbers), plain, allowed, gpu=devices.device.index or 0)
         name = f"{self.title}: phase {phase + 1} of {len(p.phases())}"
         choice = tuning.choose(check, f"{name}, tuning" if devices.is_main else "", self.is_stopping)
@@ -63,9 +63,10 @@ class PhaseTuner:
         return plain if devices.any(choice.tuning == plain) else choice.tuning
 
 
-def allowed_tuning(p: params.Train, processes: int) -> Tuning:
-    """A graph would freeze the random numbers of custom losses. Several GPUs and float16 are untested with graphs."""
-    can_replay = processes == 1 and p.precision != "float16" and not p.own_terms()
+def allowed_tuning(p: params.Train, phase: int, processes: int) -> Tuning:
+    """A graph would freeze the random numbers of custom code. Several GPUs and float16 are untested with graphs."""
+    runs_user_code = p.own_terms() or (p.custom_discriminator and p.phases()[phase].discriminators)
+    can_replay = processes == 1 and p.precision != "float16" and not runs_user_code
     return Tuning(compiled=p.compile == "auto", replayed=can_replay)
 
 

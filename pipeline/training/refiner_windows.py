@@ -223,7 +223,7 @@ class RefinerWindows(Windows):
         return mask
 
     def _uses_flow(self, excerpt: Excerpt, step: TrainingStep) -> bool:
-        return step.sequence_frames > 1 and bool(self.p.weights.temporal_warp or self.p.own_terms())
+        return step.sequence_frames > 1 and bool(self.p.weights.temporal_warp or self.p.has_custom_objective)
 
 
 def _moved_to(

@@ -15,7 +15,9 @@ from pipeline.errors import InputError
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime.tuning import Tuning
 from pipeline.training import networks, own_losses
+from pipeline.training.custom_discriminator import CustomDiscriminator
 from pipeline.training.devices import Devices
+from pipeline.training.discriminators import CUSTOM
 from pipeline.training.moving_average import MovingAverage
 from pipeline.training.muon import Muon
 from pipeline.training.objectives import FrameObjective, OwnObjective
@@ -40,7 +42,9 @@ def generator_trainer(
     `size`: the width and height of the windows.
     """
     if image:
-        return pix2pix_hd_trainer(p, image, maps, devices)
+        return pix2pix_hd_trainer(
+            p, image, maps, devices, network if issubclass(network, FrameByFrame) else FrameByFrame
+        )
     if p.generator.kind.runs_user_code:
         return custom_trainer(p, maps, devices, size)
     return vid2vid_trainer(p, maps, devices, network)
@@ -66,8 +70,9 @@ def custom_trainer(p: params.Train, maps: MapKind, devices: Devices, size: tuple
 
 
 def require_suitable_objective(generator: Any, p: params.Train) -> None:
-    if generator.has_objective and p.own_terms():
-        raise InputError(f"{generator.file} has its own loss, which replaces train.losses: move those terms there")
+    if generator.has_objective and p.has_custom_objective:
+        replaced = "train.losses" if p.own_terms() else "train.custom_discriminator"
+        raise InputError(f"{generator.file} has its own loss, which replaces {replaced}: move those terms there")
     if p.accumulate > 1 and not generator.has_objective:
         raise InputError(f"train.accumulate needs a method `loss` in {generator.file}: raise train.batch_size instead")
 
@@ -78,13 +83,19 @@ def refiner_trainer(p: params.Train, maps: MapKind, devices: Devices) -> Trainer
     return _build_trainer(networks.initial_refiner(p, maps), {}, p, maps, devices)
 
 
-def pix2pix_hd_trainer(p: params.Train, generator: params.ImageGenerator, maps: MapKind, devices: Devices) -> Trainer:
-    """Sets up the training of an image generator. `p` must come from `TrainImageGenerator.of`."""
+def pix2pix_hd_trainer(
+    p: params.Train,
+    generator: params.ImageGenerator,
+    maps: MapKind,
+    devices: Devices,
+    cls: type[FrameByFrame] = FrameByFrame,
+) -> Trainer:
+    """Sets up the training of an image generator, or of a baseline that is built on it."""
     torch.manual_seed(p.seed)
     arguments = {**generator.model_dump(), "map_channels": maps.channels, "norm": p.generator.norm}
     if p.generator.scales > 1:
         arguments["scales"] = p.generator.scales
-    network = FrameByFrame(**arguments, checkpointing=bool(p.checkpointing))
+    network = cls(**arguments, checkpointing=bool(p.checkpointing))
     networks.initialize(network, p)
     return _build_trainer(network, arguments, p, maps, devices)
 
@@ -106,7 +117,8 @@ def _build_trainer(
     # tensors must be there, too, whatever the default device is.
     with torch.random.fork_rng(devices=[]), torch.device("cpu"):
         perceptual = networks.load_perceptual(p)
-    discriminators = nn.ModuleDict() if objective else networks.build_discriminators(p, maps, perceptual)
+    has_built_in = p.has_built_in_discriminators and not objective
+    discriminators = networks.build_discriminators(p, maps, perceptual) if has_built_in else nn.ModuleDict()
     generator.place(devices.device)
     for network in (discriminators, perceptual):
         if network is not None:  # see FrameGenerator.place
@@ -117,18 +129,20 @@ def _build_trainer(
     if p.compile is True and not generator.is_replayable:  # replayable generators are compiled in parts
         generator.compile()
     average = MovingAverage(generator, p.ema_decay) if p.ema_decay else None
-    optimizer, scheduler = _generator_optimizer(generator, p)
-    optimizers = {"generator": optimizer}
+    chosen = {"generator": _choose_optimizer(generator, OPTIMIZERS[p.optimizer])}
     if discriminators:
-        optimizers["discriminator"] = torch.optim.Adam(discriminators.parameters(), betas=BETAS, fused=True)
+        chosen["discriminator"] = torch.optim.Adam(discriminators.parameters(), betas=BETAS, fused=True), None
+    if p.custom_discriminator:  # it keeps its memory layout, and its gradients are averaged after the backward pass
+        discriminators[CUSTOM] = custom = CustomDiscriminator(p, maps.channels, devices)
+        chosen[CUSTOM] = _choose_optimizer(custom, torch.optim.Adam)
     return Trainer(
         generator=generator,
         arguments=arguments,
         discriminators=discriminators,
         perceptual=perceptual,
         objective=objective or FrameObjective(discriminators, perceptual, own_losses.build_terms(p, devices.device)),
-        optimizers=optimizers,
-        schedulers={"generator": scheduler} if scheduler else {},
+        optimizers={name: optimizer for name, (optimizer, _) in chosen.items()},
+        schedulers={name: scheduler for name, (_, scheduler) in chosen.items() if scheduler},
         scaler=GradScaler(devices.device.type, enabled=p.precision == "float16"),
         average=average,
         kind=maps,
@@ -142,11 +156,12 @@ def reseed_custom_losses(p: params.Train, devices: Devices) -> None:
         torch.manual_seed(np.random.SeedSequence([p.seed, devices.rank]).generate_state(1).item())
 
 
-def _generator_optimizer(
-    generator: FrameGenerator, p: params.Train
+def _choose_optimizer(
+    network: FrameGenerator | CustomDiscriminator, default: Any
 ) -> tuple[torch.optim.Optimizer, OwnScheduler | None]:
-    if not (own := generator.own_optimizer()):
-        return OPTIMIZERS[p.optimizer](generator.parameters(), betas=BETAS, fused=True), None
+    """Returns the network's own optimizer and scheduler, or else an optimizer of the class `default`."""
+    if not (own := network.own_optimizer()):
+        return default(network.parameters(), betas=BETAS, fused=True), None
     optimizer, scheduler = own
     if scheduler is None:
         keep_initial_rates(optimizer)

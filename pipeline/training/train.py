@@ -24,7 +24,7 @@ from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import gpu_checks, log
 from pipeline.runtime.progress import notice, slow_work
 from pipeline.runtime.stop_signals import delayed_signals
-from pipeline.training import appearance, diagnostics, loop, saved_steps
+from pipeline.training import appearance, collapse, diagnostics, loop, saved_steps
 from pipeline.training.batch import start_of_sequence
 from pipeline.training.devices import Devices
 from pipeline.training.memory_probe import MemoryProbe, measure_on_gpu
@@ -120,7 +120,9 @@ def _probe_memory(
     if context.device != "cuda":
         return []
     measure = measure_on_gpu(data.training, data.kind, devices, network=network, image=image and image.generator)
-    probe = MemoryProbe(measure, devices, done, section="train_image_generator" if image else "train")
+    probe = MemoryProbe(
+        measure, devices, done, section="train_image_generator" if image and network is VideoGenerator else "train"
+    )
     fitting_phases = probe.phases_without_checkpointing(p)
     if not context.trial:
         probe.refuse_too_large(p, fitting=fitting_phases)
@@ -224,7 +226,8 @@ def _write_last_preview(training: Training, state: TrainingState, out: Path) -> 
 def _write_remarks(state: TrainingState, p: params.Train, context: TrainingContext) -> None:
     """Writes and prints what the training's diagnostics have found."""
     losses = state.loss_table()
-    warnings, remarks = diagnostics.rise_remarks(losses, p), diagnostics.remarks(losses, p)
+    warnings = [*diagnostics.rise_remarks(losses, p), *collapse.remarks(losses)]
+    remarks = diagnostics.remarks(losses, p)
     if state.step < p.total_steps:
         remarks.insert(0, f"This is the model of step {state.step} of {p.total_steps}, as train.stop_at says.")
     paths.networks(context.out).mkdir(exist_ok=True)

@@ -17,6 +17,7 @@ from models.perceptual import PerceptualNetwork
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError, one_line
+from pipeline.inference.custom_modules import evaluating
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime import log
 from pipeline.runtime.cuda_graphs import Graphs
@@ -24,6 +25,7 @@ from pipeline.runtime.tuning import PLAIN, Tuning
 from pipeline.training import diagnostics
 from pipeline.training.batch import StepInput
 from pipeline.training.devices import Devices
+from pipeline.training.discriminators import CUSTOM
 from pipeline.training.losses import Terms, discriminator_learning_rate, generate, is_warming_up, loss_components
 from pipeline.training.moving_average import MovingAverage
 from pipeline.training.objectives import FrameObjective, OwnObjective, StepLosses, autocast
@@ -32,7 +34,7 @@ from pipeline.training.schedule import TrainingStep
 
 
 class Diverged(InputError):
-    """A loss or a gradient is NaN or infinite."""
+    """A loss or a gradient is NaN or infinite, or the generator has collapsed."""
 
 
 @dataclass
@@ -46,7 +48,7 @@ class Trainer:
     perceptual: PerceptualNetwork | None
     objective: FrameObjective | OwnObjective
     optimizers: dict[str, torch.optim.Optimizer]
-    """One called `generator`, and one called `discriminator` for all discriminators."""
+    """One called `generator`, one called `discriminator` for all built-in discriminators, and one for a custom one."""
     schedulers: dict[str, OwnScheduler]
     """By the name of the optimizer. One without a scheduler follows the decay of the phase."""
     scaler: GradScaler
@@ -94,13 +96,16 @@ class Trainer:
         rates: Terms = {}
         if device.type == "cuda" and self.generator.is_replayable:  # a graph would freeze numbers
             scale = p.learning_rate_scale
-            rates = {name: torch.full((), _rate(name, step, p) * scale, device=device) for name in self.optimizers}
+            built_in = (name for name in self.optimizers if name != CUSTOM)
+            rates = {name: torch.full((), _rate(name, step, p) * scale, device=device) for name in built_in}
 
         def update(step_input: StepInput, rates: Terms) -> tuple[Generated | None, list[str], list[str], Tensor]:
             with self.generator.running(p.seed, step.number, devices.rank), compiling(enabled=self.tuning.compiled):
                 losses = self.objective.backward(self.generator, step_input, p, self.scaler)
                 if not self.generator.has_static_graph:
                     devices.average_now(self._parameters("generator"))
+                if CUSTOM in losses.terms:
+                    devices.average_now(self._parameters(CUSTOM))
                 devices.wait_for_averages()
                 terms = self._update_networks(losses, step, p, rates)
             values = torch.stack([value.float() for value in (terms | losses.measured).values()])  # one copy, not many
@@ -164,16 +169,16 @@ class Trainer:
             if not scheduler:
                 _set_learning_rates(optimizer, step, _rate(name, step, p))
             is_captured = bool(self._graphs and self._graphs.is_capturing)
-            on_gpu = {"lr": rates[name], "capturable": is_captured} if rates else {}
+            on_gpu = {"lr": rates[name], "capturable": is_captured} if name in rates else {}
             with _scaled_rates(optimizer, p.learning_rate_scale, on_gpu):
                 self.scaler.step(optimizer)
             optimizer.zero_grad()  # now, because the next step needs the memory
             if scheduler:
-                values["learning_rate"] = torch.full_like(
-                    values[f"{name}_total"], scheduler.rate * p.learning_rate_scale
-                )
+                column = "learning_rate" if name == "generator" else f"{name}_learning_rate"
+                values[column] = torch.full_like(values[f"{name}_total"], scheduler.rate * p.learning_rate_scale)
                 scheduler.step()
-        self.generator.zero_grad()  # a custom optimizer may lack some parameters
+        for network in (self.generator, self.discriminators):
+            network.zero_grad()  # a custom optimizer may lack some parameters
         self.scaler.update()
         return values
 
@@ -216,10 +221,8 @@ class Trainer:
                     by_column |= diagnostics.aucs(component().outputs)
             return by_column
 
-        self.discriminators.eval()
-        by_column = self._run(aucs, step_input, {})
-        self.discriminators.train()
-        return by_column
+        with evaluating(self.discriminators):
+            return self._run(aucs, step_input, {})
 
     @torch.no_grad()
     def test_loss(self, step_input: StepInput, p: params.Train) -> Terms:
@@ -234,7 +237,7 @@ class Trainer:
 
 def _rate(optimizer: str, step: TrainingStep, p: params.Train) -> float:
     """Returns the learning rate of the built-in optimizer with this name, before `learning_rate_scale`."""
-    own_rate = discriminator_learning_rate(p) if optimizer == "discriminator" else None
+    own_rate = discriminator_learning_rate(p) if optimizer != "generator" else None
     return own_rate or step.learning_rate
 
 

@@ -278,9 +278,9 @@ class Windows(Dataset[Window]):
         }
 
     def _uses_flow(self, excerpt: Excerpt, step: TrainingStep) -> bool:
-        """Only a custom loss gets the optical flow of a single frame without a past."""
+        """Only custom code gets the optical flow of a single frame without a past."""
         has_past = step.first_frame > 0 or excerpt.past_frames > 0
-        return has_past or step.phase.window_frames > 1 or bool(self.p.own_terms())
+        return has_past or step.phase.window_frames > 1 or self.p.has_custom_objective
 
     def _augment_maps(self, loaded: Loaded, excerpt: Excerpt) -> Window:
         maps = excerpt.augment_maps(loaded, self.kind)

@@ -1,4 +1,4 @@
-"""Tries a custom generator before any stage runs. training/generator_check.py has the rehearsal."""
+"""Tries a custom generator or discriminator before any stage runs. The rehearsals are in training/."""
 
 from collections.abc import Callable, Collection, Iterator
 from concurrent.futures.process import BrokenProcessPool
@@ -22,17 +22,20 @@ STAND_INS = [MapKind(ExtraMapCondition("stand_in", channels)) for channels in (3
 
 
 def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Iterator[str]:
-    """Yields why the custom generator cannot be trained. `stages`: those that will run."""
-    if torchrun.this_process().rank:  # all processes would use the first GPU
-        return
-    entry, kind = all_params.entry(dataset), expected_kind(dataset, all_params, stages)
-    width, height = entry.train.augmentation.crop or (entry.clips.width, entry.clips.height)
-    try:
-        arguments = entry.train, kind, (width, height), all_params.machine
-        notice_all(in_own_process(entry.train.generator.file, _check_reproducibly, *arguments))
-    except InputError as error:
-        guessed = f". Its maps are not known yet: `vid2vid run {dataset} --stage dataset` extracts them"
-        yield f"a generator that works: {error}{'' if kind else guessed}"
+    """Yields why the custom generator or discriminator cannot be trained. `stages`: those that will run."""
+    entry = all_params.entry(dataset)
+    p, discriminator = entry.train, entry.train.custom_discriminator
+    checks = {"generator": (p.generator.file, check)} if p.generator.file else {}
+    checks |= {"discriminator": (discriminator.file, check_discriminator)} if discriminator else {}
+    for network, (file, function) in () if torchrun.this_process().rank else checks.items():  # all would use one GPU
+        kind = expected_kind(dataset, all_params, stages)
+        width, height = p.augmentation.crop or (entry.clips.width, entry.clips.height)
+        try:
+            arguments = function, p, kind, (width, height), all_params.machine
+            notice_all(in_own_process(file, _check_reproducibly, *arguments))
+        except InputError as error:
+            guessed = f". Its maps are not known yet: `vid2vid run {dataset} --stage dataset` extracts them"
+            yield f"a {network} that works: {error}{'' if kind else guessed}"
 
 
 def in_own_process[T](file: object, function: Callable[..., T], *arguments: Any) -> T:
@@ -63,14 +66,27 @@ def untracked_files(p: params.Generator) -> list[str]:
     return [paths.as_setting(file).as_posix() for file in imported]
 
 
-def _check_reproducibly(p: params.Train, kind: MapKind | None, size: tuple[int, int], m: params.Machine) -> list[str]:
+def _check_reproducibly(
+    function: Callable[..., list[str]], p: params.Train, kind: MapKind | None, size: tuple[int, int], m: params.Machine
+) -> list[str]:
     import torch  # it takes seconds
 
     device = m.device if torch.cuda.is_available() else "cpu"
     if device == "cpu":  # it has no float16, and may be very slow in bfloat16
         p = p.model_copy(update={"precision": "float32"})
     determinism.make_reproducible(device, m.threads)
-    return check(p, kind, size, device)
+    try:
+        return function(p, kind, size, device)
+    except Exception as error:
+        if not is_out_of_memory(error):
+            raise
+        return [f"warning: your code is not checked, because the {device} has too little free memory"]
+
+
+def check_discriminator(p: params.Train, kind: MapKind | None, size: tuple[int, int], device: str) -> list[str]:
+    from pipeline.training.discriminator_check import rehearse  # it imports torch
+
+    return with_possible_maps(lambda maps: rehearse(p, maps, size, device), kind)
 
 
 def check(p: params.Train, kind: MapKind | None, size: tuple[int, int], device: str) -> list[str]:
@@ -82,14 +98,9 @@ def check(p: params.Train, kind: MapKind | None, size: tuple[int, int], device: 
         lines = with_possible_maps(lambda maps: rehearse(p, maps, size, device), kind)
     except InputError as error:
         raise InputError(f"{error}{_advice_on_size(p, kind, size)}") from None
-    except Exception as error:
-        if not is_out_of_memory(error):
-            raise
-        return [f"warning: {file} is not checked, because the {device} has too little free memory"]
-    if missing := untracked_files(p.generator):
-        lines.append(
-            f"warning: {file} imports files whose edits retrain nothing: "
-            f"add {yaml_file.in_one_line(missing)} to train.generator.code"
+    if missing := untracked_files(p.generator):  # their edits would leave an outdated model up to date
+        raise InputError(
+            f"{file} imports files that train.generator.code lacks: add {yaml_file.in_one_line(missing)} there"
         )
     return lines
 

@@ -117,7 +117,7 @@ def list_missing(
     lines = [line for name in section_names(stages, entry) for line in missing_for_section(dataset, entry, name)]
     if "train" in stages and entry.train.initial_weights:
         lines += initial_weights.problems(dataset, all_params, stages)
-    if stages & {"train", "methods"} and entry.train.generator.kind.runs_user_code and tries_generator:
+    if stages & {"train", "methods"} and tries_generator:
         lines += generator_file.problems(dataset, all_params, stages)
     if stages & TRAININGS and entry.train.precision == "float16" and machine.device == "cpu":
         lines.append(f"datasets.{dataset}.train.precision: float16 needs a GPU, but machine.device is cpu: use float32")

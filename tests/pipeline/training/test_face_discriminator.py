@@ -8,7 +8,7 @@ from models.discriminator import square_crops
 from pipeline.training import setup
 from pipeline.training.batch import Batch, StepInput, start_of_sequence
 from pipeline.training.devices import Devices
-from pipeline.training.discriminator_scores import FACE, patch_input
+from pipeline.training.discriminators import FACE, patch_input
 from pipeline.training.losses import generate, loss_components
 from pipeline.training.windows import Windows
 from tests.support.tiny_trainings import TINY, Folder, section, terms, weights

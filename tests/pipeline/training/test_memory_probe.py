@@ -12,13 +12,14 @@ from models.video_generator import VideoGenerator
 from pipeline import paths
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError, is_out_of_memory
+from pipeline.evaluation.baselines.methods import METHODS
 from pipeline.training import blank_steps
 from pipeline.training.devices import Devices
 from pipeline.training.memory_probe import MemoryProbe, measure_on_gpu
 from pipeline.training.schedule import Schedule
 from pipeline.training.trainer import Trainer
 from tests.fake_gpu import ALLOCATOR_LIMITS
-from tests.support.tiny_trainings import PHASES, section, weights
+from tests.support.tiny_trainings import IMAGE, PHASES, section, weights
 from tests.support.training_ranks import double_precision
 
 
@@ -67,8 +68,11 @@ def test_late_steps_of_all_phases_can_be_taken_with_blank_frames(folder, network
         lambda self, step_input, *rest: taken.append(step_input.step.number) or step(self, step_input, *rest),
     )
     p = section(**{**PHASES, "generator": {**PHASES["generator"], "foreground": network is VideoGenerator}})
+    p, image = (METHODS["covst"].change(p), IMAGE.generator) if network is Covst else (p, None)
     for phase in range(len(p.phases())):
-        take = blank_steps.repeated_step(p, folder.kind, (48, 32), "cpu", phase=phase, max_frames=8, network=network)
+        take = blank_steps.repeated_step(
+            p, folder.kind, (48, 32), "cpu", phase=phase, max_frames=8, network=network, image=image
+        )
         take()
         assert taken[-1] == blank_steps.late_step(Schedule(p.phases(), 8), phase).number
 
