@@ -153,6 +153,7 @@ train:
   image_discriminator: {width: 16, layers: 3, scales: 2}
   video_discriminator: {width: 16, layers: 3, scales: 2, strides: [1, 3]}
   face_discriminator: null
+  custom_discriminator: null
   discriminators_see: features   # maps_and_frames | features
   discriminator_learning_rate: null
   discriminators_ahead: null
@@ -220,6 +221,7 @@ train:
   compile: false
   checkpointing: false
   seed: 0
+  quick: false
 
 train_image_generator:
   enabled: false

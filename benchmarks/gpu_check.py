@@ -147,7 +147,9 @@ def training_row(phase: Phase, *, checkpointing: bool = False) -> Row:
     settings = phase.p.phases()[phase.number]
     title, frames = f"{phase.title}, phase {phase.number + 1}", settings.window_frames * settings.batch_size
     torch.backends.cudnn.benchmark = True  # as in a training
-    allowed = replace(phase_tuning.allowed_tuning(phase.p, 1), compiled=phase.title.startswith("cityscapes at"))
+    allowed = replace(
+        phase_tuning.allowed_tuning(phase.p, phase.number, 1), compiled=phase.title.startswith("cityscapes at")
+    )
     work = partial(phase.take_steps, checkpointing=checkpointing)
     _, (plain, tuned), remarks = _run_check(Check(work, settings.steps, PLAIN, allowed))
     if plain is None and remarks == [OUT_OF_MEMORY] and not checkpointing:

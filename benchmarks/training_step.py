@@ -39,7 +39,7 @@ from pipeline.runtime import determinism
 from pipeline.training import blank_steps, networks
 from pipeline.training.batch import StepInput, flatten_time, generated_frames
 from pipeline.training.devices import Devices
-from pipeline.training.discriminator_scores import patch_input
+from pipeline.training.discriminators import patch_input
 from pipeline.training.losses import colours_and_motion, generate
 from pipeline.training.trainer import Trainer
 

@@ -106,11 +106,7 @@ def _warn_of_earlier_results(dataset: str, entry: params.Entry) -> None:
         )
     things = entry.source.things.values() if isinstance(entry.source, params.Edit) else ()
     last = RunRecord.last(STAGES["synthesize"], dataset, Store(paths.store()))
-    if (
-        any(thing.do in ("blur", "remove", "cut_out") for thing in things)
-        and last
-        and last.versions.get("stage", 1) < 4
-    ):
+    if any(thing.hides_footage for thing in things) and last and "synthesize_edit" not in last.versions:
         print(f"warning: the results of {dataset} can show what is blurred, removed or cut away: run it again")
 
 

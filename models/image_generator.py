@@ -96,7 +96,8 @@ class FrameByFrame(FrameGenerator):
         """Builds pix2pixHD's generator, whose global part has `width` channels at its full size.
 
         `local_blocks`: number of residual blocks of LocalImageGenerator; 0 = use GlobalImageGenerator.
-        `scales`: with 2, the global part of LocalImageGenerator gets an output layer, so that it can be trained alone.
+        `scales`: with more than 1, the global part of LocalImageGenerator gets an output layer, so that phases with
+        fewer scales can train it alone.
         """
         super().__init__()
         self.checkpointing = checkpointing
@@ -112,7 +113,12 @@ class FrameByFrame(FrameGenerator):
             self.network: nn.Module = LocalImageGenerator(width=width // 2, local_blocks=local_blocks, **shared)
         else:
             self.network = GlobalImageGenerator(width=width, **shared)
-        self.global_head = head(width, 3, nn.Tanh()) if scales == 2 else None
+        self.global_head = head(width, 3, nn.Tanh()) if scales > 1 and local_blocks else None
+        self.scales, self.has_enhancer = scales, bool(local_blocks)
+
+    def is_global_alone(self, scales: int | None) -> bool:
+        """Returns whether a phase with this many scales leaves out the local enhancer."""
+        return self.has_enhancer and (scales or self.scales) < self.scales
 
     def forward(
         self,
@@ -128,10 +134,10 @@ class FrameByFrame(FrameGenerator):
         height, width = maps.shape[-2:]
         network: Callable[[Tensor], Tensor] = self.network
         multiple = self.multiple
-        if self.global_head is not None and scales == 1:
+        if self.is_global_alone(scales):
             network = self._global_image
             multiple //= 2
-        elif only_finest:
+        elif only_finest and self.has_enhancer:
             network = partial(self.network, only_finest=True)
         batch = pad_to_multiple(maps, multiple).flatten(0, 1)  # b*t c h w
         image = (checkpointed(network, batch) if self.checkpointing else network(batch)).float()

@@ -59,9 +59,11 @@ stages:
       - evaluate
       - tables
       - report
+      - train
       - datasets.${key}.evaluate
       - datasets.${key}.tables
       - datasets.${key}.report
+      - datasets.${key}.train
       - datasets.${key}.source
       - data/${key}.hashes.yaml:
         - tables

@@ -26,7 +26,7 @@ from pipeline.params.metrics import BY_KEY
 from pipeline.project.recipes import OVERLAYS
 from pipeline.vision import visualize
 from tests.support.custom_generators import EXAMPLES, WITH_REFERENCE
-from tests.support.stand_ins import maskrcnn_of_cars
+from tests.support.stand_ins import maskrcnn_of_cars, save_random_inception
 from tests.support.tiny_transformers import save_tiny_captioner, save_tiny_model
 from tests.support.video_frames import pan
 from vid2vid_apps.edit import recipes
@@ -86,11 +86,15 @@ def depth_frames() -> None:
 
 
 def untrained_scores() -> None:
-    """Gives LPIPS and FVD random weights, and FVD small frames, for the rest of this process."""
+    """Gives LPIPS, FVD, FID and KID random weights, and FVD small frames, for the rest of this process."""
     untrained("alexnet.pth", lambda: torch.nn.ModuleDict({"features": models.alexnet().features}))()
     untrained("i3d.pth", i3d)()
     for key, file in {"lpips": "alexnet.pth", "fvd": "i3d.pth"}.items():
         BY_KEY[key] = replace(BY_KEY[key], weights=file)
+    save_random_inception("inception.pth")
+    street_video()
+    for key in ("fid", "kid"):
+        BY_KEY[key] = replace(BY_KEY[key], weights="inception.pth", min_frames=0)
     video_scores.FVD_SIDE = 32
     video.write_mp4(Path("long.mp4"), pan(32), "15/1", 18)
 
@@ -138,6 +142,7 @@ FOOTAGE = {
     | dict.fromkeys(["frames_per_second", "scene_threshold", "splits"]),
 }
 """A video without labels, which `street_video` writes."""
+DISCRIMINATOR = EXAMPLES.with_name("discriminators") / "r1_diffaugment.py"
 SHORT = {"earlier_phases": [], "steps": 2, "sequence_frames": 4}
 GIVEN = {"segmentation_model": {"architecture": None}, "segmentation": {"backend": "given"}}
 
@@ -154,7 +159,7 @@ CASES = {
             "segmentation": {"backend": "trained"},
             "train": SHORT,
             "evaluate": {"pairs": 1},
-            "tables": {"methods": ["vid2vid", "covst", "prednet", "mcnet", "predicted_maps"]},
+            "tables": {"methods": ["vid2vid", "pix2pix_hd", "covst", "prednet", "mcnet", "predicted_maps"]},
         },
         [
             f"synthesize --model smoke --video {VIDEO} --out again.mp4",
@@ -221,6 +226,10 @@ CASES = {
             },
         },
         prepare=own_loss,
+    ),
+    "custom_discriminator": Case(
+        ["train"],
+        {**GIVEN, "train": {**SHORT, "custom_discriminator": {"file": str(DISCRIMINATOR), "options": {"width": 4}}}},
     ),
     "reference": Case(
         ["train", "synthesize"],
@@ -405,7 +414,10 @@ CASES = {
     ),
     "scores": Case(
         [],
-        commands=["score long.mp4 long.mp4 --metrics ssim,lpips,fvd,edge_f1,dino_frechet"],
+        commands=[
+            "score long.mp4 long.mp4 --metrics ssim,lpips,fvd,edge_f1,dino_frechet",
+            "score street.mp4 street.mp4 --only fid,kid",
+        ],
         prepare=untrained_scores,
     ),
     "hed": Case(["edges"], {**TWO_FRAMES, "edges": {"backend": "hed"}}),

@@ -287,12 +287,12 @@ def test_the_export_of_a_typed_entry_gives_the_stored_frames():
 @pytest.mark.slow
 def test_two_processes_finish_the_stored_training(project):
     all_params = open_unfinished(RANKS, "methods")
-    method = next(job for job in jobs("methods", RANKS, all_params) if job.name == "pix2pix_hd-0")
+    method = next(job for job in jobs("methods", RANKS, all_params) if job.name == "each_alone-0")
     assert Store(paths.store()).unfinished() == {method.key}
     (out := project / "methods").mkdir()
     with patch.dict(os.environ):
         multi_gpu.start_processes(method, stall_seconds=None, context=StageContext(out))
-    new, old = (paths.networks(folder) for folder in (out, RANKS.folder / "data/ranks/methods" / method.name))
+    new, old = (paths.networks(folder) for folder in (out, RANKS.folder / "data/ranks/methods/pix2pix_hd-0"))
     assert_close(*(read_weights(folder / "generator.safetensors") for folder in (new, old)), "weights")
     losses = [pd.read_csv(paths.losses(folder.parent)) for folder in (new, old)]
     pd.testing.assert_frame_equal(*(table[:5] for table in losses))  # the saved steps

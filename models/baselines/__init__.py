@@ -3,9 +3,9 @@
 Each is a FrameGenerator, so the same training loop trains them.
 """
 
-from models.baselines.covst import Covst
+from models.baselines.covst import Covst, Pix2pixHD
 from models.baselines.map_predictor import MapPredictor
 from models.baselines.mcnet import MCNet
 from models.baselines.prednet import PredNet
 
-BASELINES = Covst, PredNet, MCNet, MapPredictor
+BASELINES = Pix2pixHD, Covst, PredNet, MCNet, MapPredictor

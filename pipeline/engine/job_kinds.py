@@ -156,7 +156,7 @@ class MethodJobs(JobKind):
     """A job called METHOD-SEED for each training that the tables compare."""
 
     unit = "training"
-    item = ("method", "seed")
+    item = ("method", "seed", "image")
 
     def inputs(self) -> dict[str, Inputs]:
         keys, tables, inputs = self._earlier_keys(), self.entry.tables, {}
@@ -166,6 +166,8 @@ class MethodJobs(JobKind):
             start: Inputs = {name: models[name] for name in self.entry.models_for(method, seed)}
             if params.continues_frames(method):
                 start["first_frame"] = self.entry.synthesize.first_frame
+            if image := self.entry.image_generator_for(method):
+                start["image"] = image.model_dump(include={"generator", "learning_rate"})
             if method == "custom":
                 start |= self._custom_inputs()
             inputs[f"{method}-{seed}"] = {**shared, "method": method, "seed": seed, **start}
@@ -181,7 +183,8 @@ class MethodJobs(JobKind):
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
         method, seed = inputs["method"], inputs["seed"]
         models = {read: self.upstream.folders[read] for read in self.entry.models_for(method, seed)}
-        return self._shared_arguments | {"method": method, "seed": seed, "models": models}
+        image = self.entry.image_generator_for(method)
+        return self._shared_arguments | {"method": method, "seed": seed, "models": models, "image": image}
 
 
 class DatasetJob(JobKind):

@@ -12,7 +12,7 @@ from pipeline.params.file import load
 from pipeline.params.metrics import METRICS
 
 LABELS = "segmentation_scores"
-MAIN_METRICS = [*(metric.key for metric in METRICS if metric.is_main and metric.when == "always"), "video_fid"]
+MAIN_METRICS = [*(metric.key for metric in METRICS if metric.is_main and metric.when != "elsewhere"), "video_fid"]
 SCORES = {"evaluate": {key: key for key in MAIN_METRICS}, LABELS: {"segIoU": "miou"}}
 """For each stage: the name of a score in metrics/NAME.json, and its name in the stage's output."""
 

@@ -59,10 +59,13 @@ def score(
         "frames": sum(len(clip.times) for clip in clips),
         "given_frames": sum(clip.given for clip in clips),
     }
+    sampled = ""
     for metric in chosen:
         count = test["frames"]
         if metric.pool:
-            samples = _join_samples(map_clips(metric.key, _import_function(metric.function)), methods)
+            if metric.function != sampled:  # FID and KID share their samples
+                samples = _join_samples(map_clips(metric.key, _import_function(metric.function)), methods)
+                sampled = metric.function
             for method in methods:
                 scores[method] |= _pooled_score(metric, samples, method)
             count = len(samples[REAL])
@@ -136,6 +139,11 @@ def drop_unsuitable_metrics(p: params.Evaluate, clips: list[RealClip]) -> params
 def _require_suitable(metric: Metric, clips: list[RealClip], p: params.Evaluate) -> None:
     if metric.check:
         _import_function(metric.check)(clips, p)
+    if (frames := sum(len(clip.times) for clip in clips)) < metric.min_frames:
+        raise InputError(
+            f"{metric.key} needs at least {metric.min_frames} frames, but the videos have {frames}: "
+            f"use more footage, or leave out {metric.key}"
+        )
     for clip in clips:
         if metric.min_side and min(clip.size) < metric.min_side:
             raise InputError(f"{clip.name}: {metric.key} needs frames of {metric.min_side} pixels a side or more")

@@ -41,7 +41,7 @@ def save_generator(folder: Path, generator: FrameGenerator, arguments: dict[str,
     """
     folder.mkdir(parents=True, exist_ok=True)
     inner = generator.coarse if isinstance(generator, RefinedGenerator) else generator
-    name = "image_generator" if isinstance(inner, FrameByFrame) else "generator"
+    name = "image_generator" if type(inner) is FrameByFrame else "generator"
     # safetensors refuses tensors that share memory, as tied weights do
     weights = {key: x.clone(memory_format=torch.contiguous_format) for key, x in generator.state_dict().items()}
     save_file(weights, folder / f"{name}.safetensors")

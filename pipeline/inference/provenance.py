@@ -93,14 +93,17 @@ def summary(record: Mapping[str, Any]) -> dict[str, str]:
         return ", ".join(files) or ("none" if name in record else UNKNOWN)
 
     data = record.get("dataset")
-    own_losses = record.get("settings", {}).get("train", {}).get("losses", {})
+    train = record.get("settings", {}).get("train", {})
+    own_losses = {f"loss {name}": loss for name, loss in train.get("losses", {}).items()}
+    own_losses |= {"discriminator": custom} if (custom := train.get("custom_discriminator")) else {}
     return {
+        **({"recipe": "--quick: a small model and a short training run"} if train.get("quick") else {}),
         "steps of all phases": str(record.get("steps", UNKNOWN)),
         "dataset": f"{data['clips']} clips, {data['frames']} frames, cache key {data['key'][:12]}" if data else UNKNOWN,
         "initial weights": with_hashes("initial_weights"),
         "machine": listed("machine"),
         "versions": listed("versions"),
-        **{f"loss {name}": f"{loss['file']}, weight {loss['weight']:g}" for name, loss in own_losses.items()},
+        **{name: f"{loss['file']}, weight {loss['weight']:g}" for name, loss in own_losses.items()},
         "own files": with_hashes("own_files"),
         "edited code": with_hashes("edited_code"),
         **({"commit of the project": record["commit"]} if "commit" in record else {}),

@@ -43,6 +43,8 @@ BEFORE_0_19: dict[str, Any] = {
 """The defaults that these releases have changed, with their old values."""
 FOR_NEW_FOOTAGE = ("cut_bars", "skip_fades")
 """Settings of a source whose new default applies only to footage that has no clips yet."""
+ABLATION_WAS = "pix2pix_hd"
+"""The name of the method `each_alone` before 0.19."""
 ABSENT = object()
 
 

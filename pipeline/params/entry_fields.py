@@ -10,6 +10,7 @@ from pipeline.params.clips import Clips
 from pipeline.params.edits import Edit
 from pipeline.params.extra_maps import ExtraMap, MapName
 from pipeline.params.model_types import Application, ModelType, application_of
+from pipeline.params.networks import ImageGenerator
 from pipeline.params.section import MayBeEmpty, Section
 from pipeline.params.single_frames import TrainImageGenerator
 from pipeline.params.sources import Source, cuts_out
@@ -83,6 +84,17 @@ class Entry(Section):
     def trained_method(self) -> str:
         """The method of the tables that the stage `train` trains."""
         return self.train.generator.kind.method
+
+    def image_generator_for(self, method: str) -> TrainImageGenerator | None:
+        """Returns the generator and the highest learning rate of a method that is built on pix2pixHD.
+
+        Unless `train_image_generator` is enabled, the generator is as wide and as deep as that of `train`.
+        """
+        own, video = self.train_image_generator, self.train.generator
+        sizes = video.model_dump(include={"width", "downsamplings", "blocks"})
+        alike = ImageGenerator(**sizes, local_blocks=video.fine_blocks * (video.scales > 1))
+        image = TrainImageGenerator(generator=own.generator if own.enabled else alike, learning_rate=own.learning_rate)
+        return image if method in results.ON_PIX2PIX_HD else None
 
     def models_for(self, method: str, seed: int) -> list[str]:
         """Returns the stages whose trained models this method of the tables takes."""

@@ -41,6 +41,8 @@ class Metric:
     """A name in weights.csv; * stands for any text."""
     min_side: int = 0
     """Of the frames, in pixels."""
+    min_frames: int = 0
+    """Of all videos together. Fewer get no score."""
     enough: int = 0
     """Fewer samples get a warning."""
     is_main: bool = False
@@ -66,6 +68,7 @@ METRICS = (  # the most important first
         "How unreal the frames look to DINOv2. A plausible window in another place is no error, but a blank wall is.",
         "realism:dino_frechet",
         weights="dinov2-small",
+        is_main=True,
         recorded={"network": "DINOv2-small, last layer", "frames": 10, "patches": 432},
     ),
     Metric(
@@ -107,7 +110,7 @@ METRICS = (  # the most important first
         "own_flicker",
         "own flicker",
         "lower",
-        "How much colours change, if the video may move in its own way.",
+        "Flicker along the video's own movement. Unlike the warping error, it does not count wrong movement.",
         "default_scores:frame_scores",
         "always",
     ),
@@ -195,6 +198,30 @@ METRICS = (  # the most important first
         recorded={"network": "VGG16, LPIPS 0.1"},
     ),
     Metric(
+        "fid",
+        "FID",
+        "lower",
+        "How different all frames look to Inception-v3. It depends on their number, here {fid_samples}.",
+        "inception:features",
+        pool="inception:fid",
+        of_sets=True,
+        weights="inception-v3-fid",
+        min_frames=2048,  # the covariance of fewer samples than features is singular
+        recorded={"network": "Inception-v3 of 2015-12-05, 2048 features, at 299x299"},
+    ),
+    Metric(
+        "kid",
+        "KID",
+        "lower",
+        "Like FID, but without its bias for few frames. 0: no difference.",
+        "inception:features",
+        pool="inception:kid",
+        of_sets=True,
+        weights="inception-v3-fid",
+        min_frames=100,
+        recorded={"network": "Inception-v3 of 2015-12-05, 2048 features, at 299x299", "subsets": 100, "subset": 1000},
+    ),
+    Metric(
         "fvd",
         "FVD",
         "lower",
@@ -259,6 +286,14 @@ METHOD_LABELS = {
     REAL: "real video",
 }
 """Name of a method in metrics.json -> its name on the web pages. Of the baselines, the most telling comes first."""
+BASELINE_MEANINGS = {
+    WARPED_REFERENCE: "moves the reference frame along the maps",
+    "unchanged_input": "is the model's input itself",
+    "enlarged": "leaves out the step that adds detail",
+    "last_training_frame": "repeats the last frame that the model has learned",
+    "copy_first_frame": "repeats the first real frame of each test clip",
+    "mean_colour_per_label": "fills each class with its mean colour in the training frames",
+}
 
 
 def method_labels(scores: Mapping[str, Any], *, is_custom: bool = False) -> dict[str, str]:

@@ -23,6 +23,7 @@ overlays:
 
   quick:
     train:
+      quick: true
       earlier_phases:
         - {steps: 700, learning_rate: 0.003, <<: *single, discriminators: false}
         - {steps: 200, learning_rate: 0.0015, <<: *single}

@@ -68,6 +68,7 @@ MethodName = Literal[
     "vid2vid",
     "pix2pix_hd",
     "covst",
+    "each_alone",
     "no_foreground",
     "no_video_discriminator",
     "no_warping",
@@ -76,6 +77,10 @@ MethodName = Literal[
     "predicted_maps",
 ]
 """pipeline/evaluation/baselines/methods.py explains them."""
+
+
+ON_PIX2PIX_HD = ("pix2pix_hd", "covst")
+"""The methods that have the generator of pix2pixHD."""
 
 
 def continues_frames(method: str) -> bool:

@@ -57,6 +57,8 @@ def move(keys: TrainingKeys, inputs: Inputs) -> str | None:
         return None
     fields = {name: value for name, value in keys.key_fields(inputs).items() if name != "versions"}
     fields |= {"code": CODE[stage.name], "libraries": LIBRARIES | ({"av": "18.1.0"} if stage.name == "methods" else {})}
+    if inputs.get("method") == "each_alone":
+        fields["inputs"] = inputs | {"method": earlier.ABLATION_WAS}
     if stage.caches_phases:
         _move_phases(keys, inputs, fields)
     unfinished, stored = store.unfinished(), {*store.keys()}
@@ -65,7 +67,7 @@ def move(keys: TrainingKeys, inputs: Inputs) -> str | None:
     machines = product(("cpu", "cuda"), {keys.threads, *range(1, MOST_THREADS + 1)})
     for parameters, (device, threads) in product(_parameters(keys), machines):
         old = key_of(fields | {"parameters": parameters, "device": device, "threads": threads})
-        if old in stored:
+        if old in stored | keys.in_use:
             return old
         if old in unfinished:
             store.claim([key])

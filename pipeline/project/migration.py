@@ -46,9 +46,19 @@ def migrate(content: CommentedMap, with_results: list[str]) -> None:
                 is_fault = not is_choice and place[1] != "checkpoints"
                 if has_results or is_choice:
                     edit_params.put(content, [group, dataset, *place], old, comment=COMMENT * is_fault)
+    for dataset in with_results:
+        _rename_ablation(content, dataset)
     for entry in (content, *entries.values()):
         for section, name in earlier.removed(entry):
             edit_params.remove(section, name)
+
+
+def _rename_ablation(content: CommentedMap, dataset: str) -> None:
+    """Keeps the stored rows `pix2pix_hd`, which were never pix2pixHD, under the name of what they are."""
+    if any(paths.stage(dataset, "methods").glob(f"{earlier.ABLATION_WAS}-*")):
+        methods = edit_params.parsed(content).entry(dataset).tables.methods
+        renamed = ["each_alone" if name == earlier.ABLATION_WAS else name for name in methods]
+        edit_params.put(content, ["datasets", dataset, "tables", "methods"], renamed)
 
 
 def _changed_values(

@@ -43,7 +43,7 @@ COMPUTING = {
 COMPUTING |= {"cv2": "opencv-python-headless", "dlib": "dlib-bin", "skimage": "scikit-image", "PIL": "pillow"}
 COMPUTING |= {"densepose": "detectron2-densepose", "ai_edge_litert": "ai-edge-litert", "timm": "timm"}
 COMPUTING |= {"scenedetect": "scenedetect-headless", "transformers": "transformers", "torchmetrics": "torchmetrics"}
-COMPUTING |= {"sklearn": "scikit-learn"}
+COMPUTING |= {"sklearn": "scikit-learn", "torch_fidelity": "torch-fidelity"}
 """Import name -> package, for all libraries whose version can change a result."""
 
 

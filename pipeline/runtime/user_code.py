@@ -5,6 +5,7 @@ import hashlib
 import importlib
 import inspect
 import os
+import shlex
 import sys
 import traceback
 from annotationlib import Format
@@ -162,9 +163,11 @@ def _read(file: Path) -> bytes:
     try:
         return file.read_bytes()
     except OSError as error:
-        raise InputError(
-            f"{file} cannot be read ({error.strerror}): give its path from the folder of params.yaml"
-        ) from None
+        advice = "give its path from the folder of params.yaml"
+        examples = paths.release("examples")
+        if file.parts[:1] == (examples.name,) and (examples.parent / file).is_file():
+            advice = f"copy the examples into your project with `cp -r {shlex.quote(str(examples))} .`"
+        raise InputError(f"{file} cannot be read ({error.strerror}): {advice}") from None
 
 
 def _parse(file: Path, source: bytes) -> ast.Module:

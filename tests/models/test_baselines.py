@@ -7,12 +7,21 @@ from models.baselines.covst import Covst
 from models.baselines.map_predictor import MapPredictor
 from models.baselines.mcnet import MCNet
 from models.baselines.prednet import PredNet
+from models.image_generator import FrameByFrame
 
 
-@pytest.mark.parametrize("architecture", ["unet", "paper"])
+@pytest.mark.parametrize(("local_blocks", "scales"), [(0, None), (1, None), (1, 2)])
+def test_covst_makes_a_first_frame_as_pix2pix_hd_does(local_blocks, scales):
+    sizes = {"map_channels": 3, "width": 4, "downsamplings": 1, "blocks": 3, "local_blocks": local_blocks, "scales": 3}
+    covst, pix2pix_hd, maps = Covst(**sizes), FrameByFrame(**sizes), torch.rand(1, 1, 3, 16, 24)
+    assert not pix2pix_hd.load_state_dict(covst.state_dict(), strict=False).missing_keys
+    made = covst(maps, None, None, optical_flow=maps[:, :, :2], scales=scales).image
+    torch.testing.assert_close(made, pix2pix_hd(maps, scales=scales).image)
+
+
 @pytest.mark.parametrize(("blend", "expected"), [(-100.0, "each frame alone"), (100.0, "the previous frame, moved")])
-def test_covst_blends_new_and_warped_features(architecture, blend, expected):
-    covst = Covst(map_channels=3, width=4, downsamplings=1, blocks=2, architecture=architecture, norm="batch").eval()
+def test_covst_blends_new_and_warped_features(blend, expected):
+    covst = Covst(map_channels=3, width=4, downsamplings=1, blocks=1, local_blocks=0, norm="batch").eval()
     covst.mask[-2].bias.data.fill_(blend)
     maps, right = torch.rand(1, 2, 3, 16, 24), torch.tensor([4.0, 0.0])[:, None, None].expand(1, 2, 2, 16, 24)
     with torch.no_grad():

@@ -4,6 +4,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
+from unittest import mock
 
 import numpy as np
 import pytest
@@ -162,3 +163,16 @@ def shape_predictor(path: Path, points: int = 68) -> Path:
 def few_proposals(monkeypatch: pytest.MonkeyPatch) -> None:
     """Untrained detectors of torchvision find a hundred objects, whose masks and keypoints take seconds."""
     monkeypatch.setattr(detection.rpn.RegionProposalNetwork, "post_nms_top_n", lambda _: 12)
+
+
+def save_random_inception(file) -> None:
+    """Writes weights for torch-fidelity's Inception-v3 whose features neither vanish nor explode."""
+    from torch_fidelity import FeatureExtractorInceptionV3 as Inception
+
+    torch.manual_seed(0)
+    with mock.patch.object(Inception, "load_state_dict"), mock.patch.object(torch, "load"):
+        network = Inception("inception", ["2048"], "unused")
+    for layer in network.modules():
+        if isinstance(layer, torch.nn.Conv2d):
+            torch.nn.init.kaiming_normal_(layer.weight)
+    torch.save(network.state_dict(), file)

@@ -5,13 +5,14 @@ import json
 import shutil
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import pandas as pd
 import torch
 
-from models.baselines.covst import Covst
+from models.baselines.covst import Covst, Pix2pixHD
 from models.baselines.map_predictor import MapPredictor
 from models.baselines.mcnet import MCNet
 from models.baselines.prednet import PredNet
@@ -37,6 +38,8 @@ TRAINED_AGAIN = (
     "vid2vid is retrained for the tables, "
     "because other methods cannot use train.initial_weights, train.appearance, train.validation or a reference frame"
 )
+NO_ADDITIONS: dict[str, Any] = {"face_discriminator": None, "custom_discriminator": None, "losses": {}}
+"""What published baselines do not take from the dataset's settings."""
 
 
 @dataclass(frozen=True)
@@ -68,12 +71,19 @@ def _no_video_discriminator(train: params.Train) -> params.Train:
     )
 
 
-def _covst(train: params.Train) -> params.Train:
-    """Returns the settings for COVST.
+def _pix2pix_hd(train: params.Train, **weights: float) -> params.Train:
+    """Returns the objective of pix2pixHD: PatchGANs in all phases, feature matching and the perceptual loss."""
+    weights |= {"image_gan": 1.0, "image_feature_matching": 10.0, "image_real": 0.5, "image_fake": 0.5}
+    norm = "instance" if train.generator.norm == "paper" else train.generator.norm
+    generator = params.Generator(scales=train.generator.scales, norm=norm, warping=False, each_alone=True)
+    changes: dict[str, Any] = {"generator": generator, "weights": _only(perceptual=10.0, **weights)}
+    changes |= {"discriminators_see": "maps_and_frames", "gan": "lsgan", "optimizer": "adam", "ema_decay": 0.0}
+    changes |= {"discriminator_learning_rate": None, "discriminators_ahead": None, **NO_ADDITIONS}
+    return params.per_frame(train).with_phases(lambda _: {"discriminators": True}).model_copy(update=changes)
 
-    Discriminators may judge single frames, but not the blend of frames: its paper trains the blend without them.
-    """
-    return train.with_phases(lambda phase: {"discriminators": phase.discriminators and phase.window_frames == 1})
+
+def _only(**weights: float) -> params.Weights:
+    return params.Weights(**dict.fromkeys(params.Weights.model_fields, 0.0) | weights)
 
 
 def _change_for_prediction(
@@ -91,10 +101,9 @@ def _change_for_prediction(
         generator = {"width": width, "past_frames": 4, "foreground": False, "warping": warping, "each_alone": False}
         changes: dict[str, Any] = {
             "generator": train.generator.model_copy(update=generator),
-            "weights": params.Weights(**{**dict.fromkeys(params.Weights.model_fields, 0.0), **weights}),
+            "weights": _only(**weights),
             "start_from_nothing": 0.0,
-            "face_discriminator": None,
-            "losses": {},
+            **NO_ADDITIONS,
         }
         one_window = _no_video_discriminator(train).with_phases(
             lambda phase: {"sequence_frames": phase.window_frames, "double_every": None, "discriminators": False}
@@ -107,8 +116,9 @@ def _change_for_prediction(
 METHODS = {
     "custom": Method(CUSTOM_LABEL, lambda train: train),
     "vid2vid": Method("vid2vid", lambda train: train, "FID 4.66 / 0.15"),
-    "pix2pix_hd": Method("pix2pixHD, frame by frame", params.per_frame, "FID 5.57 / 0.18"),
-    "covst": Method("COVST", _covst, "FID 5.55 / 0.18", Covst),
+    "pix2pix_hd": Method("pix2pixHD", _pix2pix_hd, "FID 5.57 / 0.18", Pix2pixHD),
+    "covst": Method("COVST", partial(_pix2pix_hd, temporal_warp=10.0), "FID 5.55 / 0.18", Covst),
+    "each_alone": Method("without past frames", params.per_frame),
     "no_foreground": Method(
         "without foreground prior", _change_generator(foreground=False), "full model preferred: 80 %"
     ),
@@ -142,16 +152,21 @@ def run(
     models: dict[str, Path],
     model_type: ModelType = "maps",
     generator: params.Generator | None = None,
+    image: params.TrainImageGenerator | None = None,
 ) -> None:
     """Writes the trained networks, and a folder with the video of each test clip unless the method predicts frames.
 
     `models`: the outputs of the trainings that it takes, by stage.
     `generator`: the settings of the method `custom`. `p` has the built-in generator.
+    `image`: see `Entry.image_generator_for`.
     """
     chosen = METHODS[method]
     full = p.model_copy(update={"accumulate": 1})  # only a custom generator accumulates
     p = p.with_generator(generator) if generator and method == "custom" else chosen.change(full)
-    is_unused = method == "no_video_discriminator" and p.refiner and not any(one.discriminators for one in p.phases())
+    if image:
+        p = p.with_phases(lambda phase: {"learning_rate": min(phase.learning_rate, image.learning_rate)})
+    has_none = not p.has_built_in_discriminators or (p.refiner and not any(one.discriminators for one in p.phases()))
+    is_unused = method == "no_video_discriminator" and has_none
     if method not in ("vid2vid", "custom") and chosen.network is VideoGenerator and (p == full or is_unused):
         raise InputError(
             f"tables.methods: {method} is the same as vid2vid here, because `train` does not use this part: remove it"
@@ -163,7 +178,7 @@ def run(
         if (method, seed) == (trained_method, full.seed) and is_main:
             notice(TRAINED_AGAIN)
         of_method = replace(context, title=method, phases=None)
-        train.run(clips, maps, optical_flow, dataset, p, context=of_method, network=chosen.network)
+        train.run(clips, maps, optical_flow, dataset, p, context=of_method, image=image, network=chosen.network)
     elif is_main:
         _link_generator(models["train"], context.out)
     if chosen.predicts:

@@ -1,7 +1,7 @@
-"""Scores the videos of all methods -> reports/<dataset>.tables/ with index.html and tables.csv."""
+"""Scores the videos of all methods -> reports/<dataset>.tables/ with index.html, tables.csv and tables.tex."""
 
 import json
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import chain
@@ -12,13 +12,14 @@ import pandas as pd
 
 from pipeline import params, paths
 from pipeline.context import StageContext
+from pipeline.errors import with_unit
 from pipeline.evaluation.baselines import prediction_scores
 from pipeline.evaluation.baselines.methods import METHODS, Method
 from pipeline.evaluation.map_scores import true_labels
 from pipeline.evaluation.real_clips import RealClip, real_clips
 from pipeline.evaluation.report import page
 from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
-from pipeline.evaluation.report.score_table import TableRow, describe_left_out, score_rows
+from pipeline.evaluation.report.score_table import TableRow, as_latex, describe_left_out, score_rows
 from pipeline.evaluation.scoring import drop_unsuitable_metrics, score
 from pipeline.evaluation.seen_footage import SplitFacts, fair_test
 from pipeline.io import manifest
@@ -36,11 +37,12 @@ def run(
     p: params.Evaluate,
     settings: params.Tables,
     shown: params.Report,
+    training: params.Train,
     dataset_name: str,
     context: StageContext,
     split_facts: SplitFacts | None = None,
 ) -> None:
-    """Writes `tables.csv` with the scores of each method, `index.html`, and the videos that it shows."""
+    """Writes the scores of each method as CSV and LaTeX, `index.html`, and the videos that it shows."""
     names = manifest.keys(methods)  # METHOD-SEED
     predictors = [name for name in names if _method(name).predicts]
     trained = {name: methods / name for name in names if name not in predictors}  # folders with videos
@@ -57,7 +59,11 @@ def run(
         if group
     }
     table = _join_lengths(scores, list(trained), p).assign(footage=about["footage"])
+    networks = {name.rpartition("-")[0]: _describe_networks(methods / name, training) for name in names}
+    table["networks"] = [networks[method] for method in table["method"]]
     table.to_csv(context.out / "tables.csv", index=False)
+    latex = (_as_latex(own, length, scores[length]["test"], settings) for length, own in _by_length(table))
+    (context.out / "tables.tex").write_text("\n".join(latex), encoding="utf-8")
     predictions = pd.DataFrame()
     if predictors:
         predicted = prediction_scores.score(methods, predictors, test, maps, context.device, media)
@@ -73,6 +79,8 @@ def run(
         "footage": about["footage"],
         "left_out": describe_left_out(about),
         "seeds": settings.seeds,
+        "networks": networks,
+        "is_paper_entry": _is_paper_entry(training, test[0]),
         "coarse_side": _coarse_side(vid2vid),
     }
     page.write(context.out, "tables.html.j2", values | _page_tables(table, predictions))
@@ -95,11 +103,42 @@ def _join_records(records: list[dict[str, Any]]) -> dict[str, str]:
     return {name: " and ".join(str(own[name]) for own in records if name in own) for name in chain(*records)}
 
 
+def _by_length(table: pd.DataFrame) -> Iterable[tuple[Any, pd.DataFrame]]:
+    return table.groupby("sequences", sort=False)
+
+
+def _describe_networks(trained: Path, p: params.Train) -> str:
+    """Returns the width of a method's generator, and what its perceptual loss has in place of the paper's VGG19."""
+    arguments = json.loads((paths.networks(trained) / "generator.json").read_text())["generator"]
+    width = arguments.get("width") or arguments.get("options", {}).get("width")
+    has_perceptual = "perceptual" in pd.read_csv(paths.losses(trained), nrows=0)
+    perceptual = "VGG19" if p.vgg_weights else "MobileNetV2 for VGG19"
+    return ", ".join([f"width {width}"] * bool(width) + [perceptual if has_perceptual else "no perceptual loss"])
+
+
+def _is_paper_entry(p: params.Train, clip: RealClip) -> bool:
+    """Returns whether the paper's figures apply: its generator and VGG19 were trained on Cityscapes."""
+    is_cityscapes = clip.frames.attributes.get("source_kind") == "cityscapes"
+    return is_cityscapes and p.generator.architecture == "paper" and bool(p.vgg_weights)
+
+
+def _as_latex(table: pd.DataFrame, length: str, test: dict[str, Any], settings: params.Tables) -> str:
+    rows = []
+    for row in score_rows(table.to_dict("records"), ranked=True):
+        assert row.metric
+        deviations = (rf" $\pm$ {x:.{row.decimals}f}" if x == x else "" for x in table[f"{row.metric.key}_std"])
+        rows.append(replace(row, cells=[cell + text for cell, text in zip(row.cells, deviations, strict=True)]))
+    labels = [f"{METHODS[row['method']].label} ({row['networks']})" for row in table.to_dict("records")]
+    caption = f"Scores of {test['frames']:,} frames in {with_unit(test['clips'], 'clip')} of {table['footage'].iloc[0]}"
+    seeds = f": mean and standard deviation of {len(settings.seeds)} seeds" * (len(settings.seeds) > 1)
+    return as_latex(labels, rows, f"{caption}{seeds}.", label=f"methods-{length}")
+
+
 def _page_tables(table: pd.DataFrame, predictions: pd.DataFrame) -> dict[str, Any]:
     """Returns what the page needs to show both tables."""
     return {
-        "tables": {length: _rows(own) for length, own in table.groupby("sequences", sort=False)},
-        "compared": [METHODS[name] for name in dict.fromkeys(table["method"])],
+        "tables": {length: _rows(own) for length, own in _by_length(table)},
+        "compared": [*dict.fromkeys(table["method"])],
         "methods": METHODS,
         "metrics": [metric for metric in METRICS if metric.key in table],
         "predictions": predictions.to_dict("records"),

@@ -24,7 +24,7 @@ from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
 from pipeline.params.extra_maps import INPUT
-from pipeline.params.metrics import CUSTOM_LABEL, WARPED_REFERENCE
+from pipeline.params.metrics import BASELINE_MEANINGS, CUSTOM_LABEL, METHOD_LABELS, WARPED_REFERENCE
 from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.segmenter.scores import label_scores
@@ -82,6 +82,7 @@ def run(
             for row in longest_first[: p.clips]
         ],
         "live": _live_input(kind),
+        "training": training,
         "has_generator": bool(training.generator_steps),
         "can_be_played": bool(training.generator_steps) and training.generator.kind.can_be_played,
         "takes_reference": training.generator.kind.takes_reference,
@@ -114,7 +115,8 @@ def _label_miou(clips: Path, maps: Maps, clip: str) -> float | None:
 def score_values(evaluate: Path, real: str, *, is_custom: bool = False) -> dict[str, Any]:
     """Returns the values for the table of scores. `real` is the name of the real video there."""
     scores = json.loads((evaluate / "metrics.json").read_text())
-    return {"table": ModelScores.of(scores, is_custom=is_custom, real=real), "scores": scores}
+    baselines = {METHOD_LABELS[name]: meaning for name, meaning in BASELINE_MEANINGS.items() if name in scores}
+    return {"table": ModelScores.of(scores, is_custom=is_custom, real=real), "scores": scores, "baselines": baselines}
 
 
 def training_values(train: Path, p: params.Train, media: Path | None) -> dict[str, Any]:

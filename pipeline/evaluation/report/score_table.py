@@ -109,13 +109,16 @@ class ModelScores:
             return cls(labels, rows, f"{where}, {model} has no baseline to compare with.{left_out}")
         first, wins = contested[0], sum(0 in row.best for row in contested)
         assert first.metric
+        quoted = {f'"{name}"': cell for name, cell in zip(baselines, first.cells[1:], strict=False)}
+        unscored = " and ".join(name for name, cell in quoted.items() if cell == "–")
         if first.best == [0]:
-            verdict = f"{model} beats every baseline"
+            verdict = f"{model} beats {' and '.join(name for name, cell in quoted.items() if cell != '–')}"
         else:
             rival = baselines[first.best[-1] - 1]
             verdict = f'the baseline "{rival}" {"equals" if 0 in first.best else "beats"} {model}'
         count = f"{model} is best in {wins} of {len(contested)} scores"
-        result = f"{where}, {verdict} in the most important score, {first.metric.label}; {count}."
+        score = first.metric.label + (f", which does not apply to {unscored}" if unscored else "")
+        result = f"{where}, {verdict} in the most important score, {score}; {count}."
         return cls(labels, rows, result + left_out)
 
 
@@ -162,7 +165,7 @@ def _shorten(texts: Sequence[str], most: int) -> list[str]:
     return [text if len(text) <= most else f"…{text[1 - most :]}" for text in texts]
 
 
-def as_latex(labels: Sequence[str], rows: Sequence[TableRow], caption: str) -> str:
+def as_latex(labels: Sequence[str], rows: Sequence[TableRow], caption: str, *, label: str = "comparison") -> str:
     """Returns a float with a line for each method, as papers have it. It needs the package booktabs.
 
     tabulate leaves Greek letters unescaped, which pdfLaTeX rejects, and has no rules between blocks of metrics.
@@ -171,9 +174,9 @@ def as_latex(labels: Sequence[str], rows: Sequence[TableRow], caption: str) -> s
     for start in range(0, len(rows), LATEX_COLUMNS):
         metrics = rows[start : start + LATEX_COLUMNS]
         lines = [_latex_line(["Method", *(_escape_latex(row.name) for row in metrics)]), r"\midrule"]
-        for n, label in enumerate(labels):
+        for n, method in enumerate(labels):
             cells = [rf"\textbf{{{row.cells[n]}}}" if n in row.best else row.cells[n] for row in metrics]
-            lines.append(_latex_line([f"{{{_escape_latex(label)}}}", *cells]))  # \\ would consume a leading [ or *
+            lines.append(_latex_line([f"{{{_escape_latex(method)}}}", *cells]))  # \\ would consume a leading [ or *
             below = [_escape_latex(row.uncertainties[n]) if row.uncertainties else "" for row in metrics]
             if any(below):
                 lines.append(_latex_line(["", *(rf"{{\scriptsize {text.replace('-', '$-$')}}}" for text in below)]))
@@ -183,7 +186,7 @@ def as_latex(labels: Sequence[str], rows: Sequence[TableRow], caption: str) -> s
         r"\begin{table*}",
         r"\centering\small",
         rf"\caption{{{_escape_latex(caption)}{' The best values are bold.' * any(row.best for row in rows)}}}",
-        r"\label{tab:comparison}\medskip",
+        rf"\label{{tab:{label}}}\medskip",
         rf"\begin{{tabular}}{{l{'c' * LATEX_COLUMNS}}}",
         r"\toprule",
         "\n\\midrule\n".join(blocks),

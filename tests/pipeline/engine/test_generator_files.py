@@ -122,15 +122,20 @@ def test_a_mistake_is_named(project, old, new, expected):
         ),
         (OPTIMIZER, scheduled("LambdaLR(o, lambda n: max(0, 1 - n / 10))"), "learning rate 0 at step 4. of"),
         (METHODS, COUNTING_LOSS, "resuming changes body.0.weight"),
-        ("import torch\n", "import torch, my_layers\n", r"add \[my_layers.py\] to train.generator.code"),
     ],
 )
 @pytest.mark.filterwarnings("ignore:None of the inputs have requires_grad")
 def test_a_doubtful_generator_only_gets_a_warning(project, capsys, old, new, expected):
-    Path("my_layers.py").touch()
     checkpointed = {"dim=1)))": "dim=1).detach(),)))"} if "checkpoint" in new else {}
     use(write_generator(Path("mine.py"), {old: new} | checkpointed), steps=50, earlier_phases=[])
     assert re.search(f"warning: .*{expected}", check() + capsys.readouterr().err)
+
+
+def test_an_import_whose_edit_would_retrain_nothing_is_refused(project):
+    Path("my_layers.py").touch()
+    use(write_generator(Path("mine.py"), {"import torch\n": "import torch, my_layers\n"}), steps=50, earlier_phases=[])
+    with pytest.raises(InputError, match=r"that train.generator.code lacks: add \[my_layers.py\]"):
+        check()
 
 
 @pytest.mark.parametrize(

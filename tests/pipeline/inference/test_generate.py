@@ -84,8 +84,7 @@ def test_covst_gets_the_optical_flow_of_each_frame(tmp_path):
         "width": 4,
         "downsamplings": 1,
         "blocks": 2,
-        "architecture": "unet",
-        "norm": "instance",
+        "local_blocks": 0,
     }
     covst = enlarge_weights(Covst(**arguments))
     save_generator(paths.networks(tmp_path / "train"), covst, arguments, street.kind)

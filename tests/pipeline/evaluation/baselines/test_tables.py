@@ -21,9 +21,10 @@ def test_the_page_shows_the_scores_of_all_methods(tmp_path):
     """The frames of covst have six times as much noise as those of vid2vid."""
     clips = SynthesizedClips(tmp_path, {"drive-1": 6, "drive-2": 12})
     manifest.write(clips.folder("methods"), [{"clip": f"{method}-1", "key": "0"} for method in ("vid2vid", "covst")])
-    networks = paths.networks(clips.folder("methods") / "vid2vid-1")
-    networks.mkdir(parents=True)
-    (networks / "generator.json").write_text("{}")
+    for method in ("vid2vid-1", "covst-1"):
+        (networks := paths.networks(clips.folder("methods") / method)).mkdir(parents=True)
+        (networks / "generator.json").write_text('{"generator": {"width": 8}}')
+        paths.losses(networks.parent).write_text("step,perceptual")
     tables.run(
         **clips.folders("clips", "optical_flow", "dataset", "methods"),
         maps=Maps(segmentation=clips.folder("segmentation")),
@@ -31,6 +32,7 @@ def test_the_page_shows_the_scores_of_all_methods(tmp_path):
         p=EVALUATION,
         settings=params.Tables(methods=["vid2vid", "covst"], seeds=[1], long_frames=10),
         shown=params.Report(clips=1, crf=30),
+        training=params.Train(),
         dataset_name="stripes",
         context=StageContext(clips.folder("tables"), made_by={"key": "feed" * 16}),
     )
@@ -39,7 +41,9 @@ def test_the_page_shows_the_scores_of_all_methods(tmp_path):
         assert table["psnr"][length, "vid2vid"] > table["psnr"][length, "covst"] + 12  # 6 times the noise is 15.6 dB
     page = Page((clips.folder("tables") / "index.html").read_text())
     assert {f"media/drive-2.{key}.mp4" for key in ("vid2vid-1", "covst-1", "maps", "real")} <= page.files
-    assert "Long sequences" in page.words() and "5.55 / 0.18" in page.words()
+    assert "Long sequences" in page.words() and "5.55" not in page.words()  # the paper's figure is of Cityscapes
+    assert "width 8, MobileNetV2 for VGG19" in page.words()
+    assert (clips.folder("tables") / "tables.tex").read_text().count(r"\begin{table*}") == 2
 
 
 def test_the_table_has_mean_and_deviation_over_the_seeds():
@@ -52,6 +56,9 @@ def test_the_table_has_mean_and_deviation_over_the_seeds():
     table = tables.as_table(scores, ["vid2vid-1", "vid2vid-2", "covst-1"]).set_index("method")
     assert table["psnr"].to_dict() == {"vid2vid": 22.0, "covst": 10.0}
     assert table["psnr_std"]["vid2vid"] == pytest.approx(8**0.5)
+    table = table.reset_index().assign(networks="width 8", footage="other videos")
+    latex = tables._as_latex(table, "short", {"frames": 9, "clips": 1}, params.Tables(seeds=[1, 2]))
+    assert r"{vid2vid (width 8)} & \textbf{22.00 $\pm$ 2.83} \\" in latex and r"(width 8)} & 10.00 \\" in latex
 
 
 @pytest.mark.parametrize(("method", "width"), [("prednet", 48), ("mcnet", 64)])

@@ -3,15 +3,18 @@
 from unittest import mock
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import vid2vid
 from flows import driver
+from models.image_generator import GlobalImageGenerator
 from pipeline import paths
 from pipeline.commands import pretrained
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError
+from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays
 from pipeline.params.file import load
 from pipeline.preprocessing.conditions.maps import Maps
@@ -64,6 +67,11 @@ def test_vid2vid_is_trained_once_and_no_method_gets_a_real_frame(mine):
     np.testing.assert_array_equal(video("methods", "no_warping-5")["rgb"][:2], synthesized[:2])
     for method in WITH_FIRST_FRAMES["tables"]["methods"]:
         assert video("methods", f"{method}-5").attributes["given_frames"] == 0
+    pix2pix_hd = paths.stage("mine", "methods") / "pix2pix_hd-5"
+    assert type(TrainedGenerator(paths.networks(pix2pix_hd), "cpu").network.network) is GlobalImageGenerator
+    losses = pd.read_csv(paths.losses(pix2pix_hd)).iloc[0]
+    published = losses["image_gan"] + 10 * losses["image_feature_matching"] + 10 * losses["perceptual"]
+    assert losses["generator_total"] == pytest.approx(published, rel=1e-4)
 
     change({"train_image_generator": {"steps": 2}})
     assert list(driver.dry_run([Target("methods", "mine")])[-1].missing) == ["vid2vid-5", "no_warping-5"]

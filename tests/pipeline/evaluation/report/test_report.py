@@ -40,7 +40,7 @@ def test_the_page_explains_each_score_and_shows_it_for_each_method(folder):
 @pytest.mark.parametrize(
     ("distance", "result"),
     [
-        (0.4, "vid2vid beats every baseline in the most important score, ResNet distance; vid2vid is best in 1 of 2"),
+        (0.4, 'vid2vid beats "copy first frame" in the most important score, ResNet distance; vid2vid is best in 1 of'),
         (0.9, 'the baseline "copy first frame" beats vid2vid in the most important score, ResNet distance; vid2vid is'),
     ],
 )
@@ -80,3 +80,11 @@ def test_loss_curves_run_from_0_to_the_highest_value_and_skip_infinite_values():
         {"term": "gan", "points": "50.0,0.0 100.0,75.0", "lowest": 0.0, "highest": 4.0, "last": 1.0},
         {"term": "flow", "points": "100.0,0.0", "lowest": 0.0, "highest": 2.0, "last": 2.0},
     ]
+
+
+def test_the_verdict_names_a_baseline_that_lacks_its_score():
+    scores = {"vid2vid": {"dino_frechet": 0.1}, "copy_first_frame": {}, "mean_colour_per_label": {"dino_frechet": 0.5}}
+    assert (
+        'vid2vid beats "mean colour per label" in the most important score, DINO Fréchet, which does not apply to '
+        '"copy first frame"'
+    ) in ModelScores.of(scores | {"test": {"frames": 8}}).result
