@@ -99,8 +99,9 @@ def compare_speed(other: Path, model: Path, video: Path) -> None:
     """The checkouts take turns frame by frame on one core, so that a busy host slows down both."""
     folder = video.parent
     sides = [start(checkout, FRAME_ON_REQUEST, folder, model, video, n) for n, checkout in enumerate((HERE, other))]
-    for side in sides:
-        os.sched_setaffinity(side.pid, {min(os.sched_getaffinity(0))})
+    if sys.platform == "linux":
+        for side in sides:
+            os.sched_setaffinity(side.pid, {min(os.sched_getaffinity(0))})
     seconds = np.zeros((TIMED_FRAMES, 2))
     for t, n in np.ndindex(seconds.shape):
         request, answer = sides[n].stdin, sides[n].stdout

@@ -20,18 +20,18 @@ jobs:
           - test-slow PART=gpu
           - test-slow PART=browser
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         id: python
         with:
           python-version-file: .python-version
       - name: Cache the installation
-        uses: actions/cache@v4
+        uses: actions/cache@v6
         with:
           path: .venv
           key: venv-${{ runner.os }}-${{ steps.python.outputs.python-version }}-${{ hashFiles('requirements.txt', 'pyproject.toml', 'Makefile') }}
       - name: Cache the weights
-        uses: actions/cache@v4
+        uses: actions/cache@v6
         with:
           path: |
             ~/.cache/vid2vid
@@ -45,7 +45,7 @@ jobs:
     runs-on: macos-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
       - run: brew install ffmpeg git-lfs
       - run: make test
       - run: make smoke
@@ -56,12 +56,12 @@ jobs:
       run:
         shell: bash # with pipefail
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version-file: .python-version
       - name: Cache the weights
-        uses: actions/cache@v4
+        uses: actions/cache@v6
         with:
           path: |
             ~/.cache/vid2vid
@@ -80,7 +80,7 @@ jobs:
           grep "^Stage 'report@smoke' didn't change" "$RUNNER_TEMP/second-run.log"
           test "$(grep '^Running stage' "$RUNNER_TEMP/second-run.log")" = "Running stage 'scan@smoke':"
       - name: Upload the report
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: smoke-report
           path: reports/smoke/
