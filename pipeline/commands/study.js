@@ -3,10 +3,13 @@
 
 const find = (selector) => document.querySelector(selector);
 const pairs = [...document.querySelectorAll(".videos")];
-const person = "p" + Math.random().toString(36).slice(2);
-const answers = []; // "a" or "b" for each pair
+const key = "study " + pairs.map((pair) => pair.id);
+const storage = find("#download") && sessionStorage; // a reload keeps the answers; Mechanical Turk has only one
+// `answers` has "a" or "b" for each pair.
+const { person = "p" + Math.random().toString(36).slice(2), answers = [] } = JSON.parse(storage?.getItem(key) ?? "{}");
 
 function show() {
+  storage?.setItem(key, JSON.stringify({ person, answers }));
   const done = answers.length === pairs.length;
   pairs.forEach((pair, i) => {
     pair.hidden = i !== answers.length;

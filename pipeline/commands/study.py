@@ -16,11 +16,14 @@ from string import ascii_lowercase
 import pandas as pd
 from scipy.stats import binomtest
 
-from pipeline.errors import InputError
+from pipeline.errors import InputError, format_names
 from pipeline.evaluation.report import page
-from pipeline.io import outputs, tables
-from pipeline.io.video import find_videos
+from pipeline.io import outputs, tables, video
+from pipeline.io.video import decoding, find_videos
+from pipeline.runtime.progress import notice
 
+CRF = 12
+"""Of converted videos. A visible loss would count against their method."""
 MTURK_COLUMNS = {"WorkerId": "person", "Input.pair": "pair", "Answer.answer": "answer"}
 """Column in the results of Mechanical Turk -> column in the answers of the page."""
 
@@ -29,19 +32,26 @@ MTURK_COLUMNS = {"WorkerId": "person", "Input.pair": "pair", "Answer.answer": "a
 def make(folders: Sequence[Path], out: Path, seed: int, mturk: str | None) -> None:
     """Writes a study of two methods. `folders`: their videos. `mturk`: where <out>/page will be."""
     outputs.require_new_folder("--out", out)
+    for folder in folders:
+        if not folder.is_dir():
+            raise InputError(f"{folder} is not a folder: name two folders with mp4 files of the same names")
     names = [folder.name for folder in folders]
     methods = names if names[0] != names[1] else [str(folder) for folder in folders]
     videos = {method: find_videos(folder, (".mp4",)) for method, folder in zip(methods, folders, strict=True)}
     clips = sorted(set.intersection(*map(set, videos.values())))
     if len(videos) < 2 or not clips:
         raise InputError(f"{folders[0]} and {folders[1]}: need to be two folders with mp4 files of the same names")
+    for clip in clips:
+        _require_same_length(*(videos[method][clip] for method in methods))
+    if single := sorted(str(file) for files in videos.values() for clip, file in files.items() if clip not in clips):
+        notice(f"left out, because the other folder has no video of that name: {format_names(single)}")
     pairs = random_pairs(clips, methods, seed)
     with outputs.writing_folder(out) as new:
         media = new / "page" / "media"
         media.mkdir(parents=True)
         for pair in pairs.to_dict("records"):
             for side in ("a", "b"):
-                shutil.copyfile(videos[pair[side]][pair["clip"]], media / f"{pair['pair']}.{side}.mp4")
+                _copy_for_browsers(videos[pair[side]][pair["clip"]], media / f"{pair['pair']}.{side}.mp4")
         pairs.map(tables.escape_formula).to_csv(new / "pairs.csv", index=False)
         page.write(
             new / "page",
@@ -57,6 +67,25 @@ def make(folders: Sequence[Path], out: Path, seed: int, mturk: str | None) -> No
     if mturk:
         print(f"Or upload {out}/page to {mturk}, and use the files in {out}/mturk with 10 workers per task.")
     print(f"Then: vid2vid study read {shlex.quote(f'{out}/pairs.csv')} ANSWERS.csv ...")
+
+
+def _require_same_length(first: Path, second: Path) -> None:
+    one, other = video.properties(first), video.properties(second)
+    if one.num_frames != other.num_frames or not one.is_as_fast_as(other):
+        raise InputError(
+            f"{first} has {one.num_frames} frames of {one}, but {second} has {other.num_frames} of {other}: "
+            "give both the same length and frame rate, or people can tell the methods apart"
+        )
+
+
+def _copy_for_browsers(source: Path, copy: Path) -> None:
+    """Converts a video that is not 8-bit H.264 with 4:2:0, which is all that every browser plays."""
+    with decoding.open_video(source) as (_, stream):
+        is_playable = stream.codec_context.name == "h264" and stream.codec_context.pix_fmt in ("yuv420p", "yuvj420p")
+    if is_playable:
+        shutil.copyfile(source, copy)
+    else:
+        video.write_mp4(copy, video.frames(source), video.properties(source).frames_per_second, CRF)
 
 
 def random_pairs(clips: list[str], methods: list[str], seed: int) -> pd.DataFrame:

@@ -1,9 +1,11 @@
 """`python -m pipeline study`, on a page in a real browser and on results of Mechanical Turk."""
 
 import re
+import subprocess
 import sys
 from pathlib import Path
 
+import av
 import numpy as np
 import pandas as pd
 import pytest
@@ -57,6 +59,7 @@ def test_the_answers_given_on_a_phone_can_be_read(pairs, chromium, monkeypatch, 
         page.keyboard.press("ArrowLeft" if pair["a"] == "bad" else "ArrowRight")
         page.get_by_role("button", name="Undo").tap()
         page.locator("figure:visible").nth(int(pair["b"] == "good")).tap()
+        page.reload()
     with page.expect_download() as download:
         page.get_by_role("link", name="Download").tap()
     download.value.save_as("answers.csv")
@@ -121,3 +124,19 @@ def test_bad_input(pairs):
     with pytest.raises(InputError, match="mp4 files of the same names"):
         study.make([Path("good"), Path("study")], Path("new"), seed=0, mturk=None)
     assert not Path("new").exists()
+    with pytest.raises(InputError, match="1.mp4 is not a folder"):
+        study.make([Path("bad/drive/1.mp4"), Path("bad/drive/2.mp4")], Path("new"), seed=0, mturk=None)
+    video.write_mp4(Path("bad/drive/1.mp4"), [np.zeros((32, 64, 3), np.uint8)] * 7, "10/1", crf=30)
+    with pytest.raises(InputError, match="has 10 frames .* but bad/drive/1.mp4 has 7"):
+        study.make([Path("good"), Path("bad")], Path("new"), seed=0, mturk=None)
+
+
+def test_a_video_that_browsers_cannot_play_is_converted_and_one_without_a_partner_is_named(pairs, capsys):
+    convert = ["ffmpeg", "-v", "error", "-y", "-i", "good/drive/1/video.mp4", "-c:v", "mpeg4", "bad/drive/1.mp4"]
+    subprocess.run(convert, check=True)
+    capsys.readouterr()
+    study.make([Path("good"), Path("bad")], Path("new"), seed=0, mturk=None)
+    assert "good/only good/video.mp4" in "".join(capsys.readouterr())
+    for file in Path("new/page/media").iterdir():
+        with av.open(file) as container:
+            assert (container.streams.video[0].codec_context.name, container.streams.video[0].frames) == ("h264", 10)
