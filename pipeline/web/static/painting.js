@@ -187,7 +187,8 @@ export class Painting {
   // Returns the pixels of the object at `start`, or of the area if it is no object. Returns null for the background.
   objectPixels(start) {
     const object = this.instances[start], id = this.ownerOf(this.ids[start]);
-    const inside = object ? this.instances.map(one => one === object) : this.area(start, at => this.ownerOf(this.ids[at]) === id);
+    const joined = this.area(start, at => (object ? this.instances[at] === object || (!this.instances[at] && this.owners.get(this.ids[at]) === id) : this.ownerOf(this.ids[at]) === id));
+    const inside = object ? this.instances.map((one, at) => one === object || joined[at]) : joined; // drawn parts, such as wheels, have no number
     return object || inside.reduce((sum, one) => sum + one, 0) < BACKGROUND * inside.length ? inside : null;
   }
 

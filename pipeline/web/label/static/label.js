@@ -34,6 +34,8 @@ const rows = new Map([...inOrder(labels), noLabel].map(c => [c.id, row(c)]));
 let [chosen] = rows.keys(), asked = 0, following = null, isSaved = true;
 
 function show() {
+  while (views.length > labels.height / height) views.pop().canvas.parentElement.remove();
+  while (views.length < labels.height / height) addPicture(views.length);
   const image = toImage(labels.ids, width, labels.height, [...labels.classes, noLabel]);
   labels.ids.forEach((id, at, ids) => {
     const right = (at + 1) % width ? ids[at + 1] : id, below = (at + width) % labels.pixels < width ? id : ids[at + width];
@@ -174,7 +176,6 @@ function showFrame() {
 
 async function addFrame() {
   labels.append(await bytesOf(await send(`frames/${$('time').value}`)));
-  addPicture(views.length);
   unsaved();
   show();
 }
@@ -186,7 +187,6 @@ if (about.frames) {
   $('more').hidden = $('missing').hidden = false;
   showFrame();
 }
-for (let n = 0; n < labels.height / height; n++) addPicture(n);
 for (const name of about.names) $('names').append(new Option(name));
 $('new').onclick = () => {
   const free = about.free.find(one => !rows.has(one.id));
@@ -215,6 +215,8 @@ $('strength').oninput = () => $('pictures').style.setProperty('--strength', $('s
 $('save').onclick = exclusively('Saving…', async () => {
   const { version, message } = await (await send('save')).json();
   [about.version, isSaved] = [version, true];
+  labels.done = labels.done.filter(step => step.height === labels.height); // saving deletes no picture
+  show();
   say(message);
 });
 onbeforeunload = event => {

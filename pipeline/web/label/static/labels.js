@@ -13,8 +13,8 @@ export class Labels extends Painting {
   }
 
   snapshot() {
-    const { found, classes } = this;
-    return { ...super.snapshot(), found, classes };
+    const { found, classes, rgb, height } = this;
+    return { ...super.snapshot(), found, classes, rgb, height };
   }
 
   // Lines end at the border of the picture in which they began.
@@ -27,13 +27,14 @@ export class Labels extends Painting {
     this.show();
   }
 
-  // Adds a picture: its colours, and then its ids. The steps before cannot be undone any more.
+  // Adds a picture: its colours, and then its ids.
   append(bytes) {
+    this.remember();
     const longer = (values, more = new Uint8Array(this.pixels)) => values.constructor.from([...values, ...more]);
     const ids = bytes.subarray(3 * this.pixels);
     this.rgb = longer(this.rgb, bytes.subarray(0, 3 * this.pixels));
     const [frame] = this.frames, instances = longer(this.instances);
-    Object.assign(this, { found: longer(this.found, ids), ids: longer(this.ids, ids), drawn: longer(this.drawn), instances, done: [], undone: [] });
+    Object.assign(this, { found: longer(this.found, ids), ids: longer(this.ids, ids), drawn: longer(this.drawn), instances });
     this.frames = [{ ids: longer(frame.ids, ids), instances: instances.slice() }];
     this.height = this.ids.length / this.width;
   }

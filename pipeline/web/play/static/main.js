@@ -15,6 +15,7 @@ const SETTLED = 45; // frames after which a video of a still map has no more cha
 
 const attempt = action => async (...given) => {
   try {
+    if ($('message').classList.contains('problem')) say('');
     await action(...given);
   } catch (error) {
     say(error.message, true);
@@ -120,13 +121,14 @@ function levels(values) {
 }
 
 async function run() {
+  let problem = null;
   for (;;) {
     const started = performance.now();
     try {
       film.show(await next(), now.camera ? null : 1 / about.frames_per_second);
-      if (now.camera) say('');
+      if (now.camera || $('message').textContent === problem) say('');
     } catch (error) {
-      say(error.message, true);
+      say((problem = error.message), true);
       await new Promise(resolve => (now.camera ? setTimeout(resolve, 100) : (wake = resolve)));
     }
     const speed = film.framesPerSecond;
@@ -196,6 +198,7 @@ function stopCamera() {
 if (paintable) {
   const started = () => {
     if (now.camera) stopCamera();
+    if ($('message').classList.contains('problem')) say('');
     if (!now.driving) return;
     setDriving(false);
     $('hint').textContent = STILL;

@@ -226,6 +226,9 @@ def test_any_frame_can_be_added_and_is_saved_after_a_restart(street, command) ->
     assert page.evaluate(
         "[...document.querySelectorAll('#classes input')].every(one => one.scrollWidth <= one.clientWidth)"
     )
+    add_frame(page, 20)
+    page.get_by_role("button", name="Undo").click()
+    expect(page.locator(".labels")).to_have_count(2)
     add_frame(page, 30)
     command.stop()
     page.mouse.move(*place(page, 2, 0.45, 0.1))

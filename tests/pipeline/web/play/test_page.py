@@ -211,6 +211,16 @@ def test_a_car_takes_its_parts_along_although_they_have_no_instance(chromium, se
         assert not np.isin(drawn[:, :100], [ids[name] for name in ("car", "car glass", "car light", "wheel")]).any()
         assert not (drawn[:, 100:] == ids["person"]).any()
         np.testing.assert_array_equal(instances > 0, np.isin(drawn, palette.things))  # as in the training
+        drawn_car = """async () => {
+          const { Painting } = await import('./painting.js');
+          const classes = [{ id: 0 }, { id: 1, thing: true }, { id: 2, foreground: true }];
+          const frame = { ids: Uint8Array.of(1, 2, 0, 0, 0, 0, 0), instances: Int32Array.of(1, 0, 0, 0, 0, 0, 0) };
+          const painting = new Painting(7, 1, classes, [frame]);
+          painting.set(4, 1, 9);
+          painting.set(5, 2, 0);
+          return [...painting.objectPixels(4)];
+        }"""
+        assert page.evaluate(drawn_car) == [0, 0, 0, 0, 1, 1, 0]  # with the wheel that was drawn beside it
         page.on("dialog", lambda dialog: (asked.append(dialog.type), dialog.accept()))
         page.reload()
         assert asked == ["beforeunload"] and page.errors == []
