@@ -326,7 +326,9 @@ def format_error(where: str, problem: Any, known: list[str] | None = None) -> st
     place = _place(problem)
     name, why = ".".join([where, *place]), problem["msg"].removeprefix("Value error, ")
     if problem["type"] == "extra_forbidden":
-        return f"{name}: unknown parameter{did_you_mean(place[-1], known or _all_fields())}"
+        if place[-1] in (known := known or _all_fields()):
+            return f"{name}: unknown parameter here; it belongs in another section, or to another kind"
+        return f"{name}: unknown parameter{did_you_mean(place[-1], known)}"
     if problem["type"] == "missing":
         return f"{name} is missing"
     if advice := _advice_on_yaml(problem["type"], problem["input"]):

@@ -65,6 +65,10 @@ def test_other_backend_does_not_inherit_options():
 @pytest.mark.parametrize(
     ("change", "sentence"),
     [
+        (
+            {"optical_flow.steps": 1},
+            "datasets.smoke.optical_flow.steps: unknown parameter here; it belongs in another section",
+        ),
         ({"optical_flow.scal": 1}, "datasets.smoke.optical_flow.scal: unknown parameter; did you mean scale?"),
         ({"train.generator.blcks": 1}, "datasets.smoke.train.generator.blcks: unknown parameter; did you mean blocks?"),
         ({"train.gan": "wgan"}, "datasets.smoke.train.gan is 'wgan': input should be 'lsgan' or 'hinge'"),
