@@ -260,7 +260,7 @@ stages:
         - edited_code
         - versions.quality_page
       outs:
-      - reports/${key}.quality
+      - data/${key}/quality_page
   dataset:
     foreach: ${datasets}
     do:
@@ -412,7 +412,7 @@ stages:
         - edited_code
         - versions.report
       outs:
-      - reports/${key}
+      - data/${key}/report
       plots:
       - reports/${key}.preview.png
 metrics:

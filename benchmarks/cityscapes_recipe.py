@@ -51,7 +51,7 @@ def main() -> None:
             print_table(["deployment", "start", "time", "result"], rows)
         if not asked.fast:
             vid2vid("run", name, "--stage", "tables")
-        print(f"The report is {asked.project / paths.stage(name, 'report') / 'index.html'}")
+        print(f"The report is {asked.project / paths.page(name, 'report') / 'index.html'}")
 
 
 def lay_out(camvid: Path, raw: Path) -> None:

@@ -22,7 +22,7 @@ def show_results(target: Target) -> None:
     """Shows the page or the scores in the output of a stage."""
     stage, dataset = target
     if STAGES[stage].page_title and (target.folder / "index.html").is_file():
-        show_link(key(*target), f"{STAGES[stage].page_title}: {dataset}", target.folder)
+        show_link(key(*target), f"{STAGES[stage].page_title}: {dataset}", paths.page(dataset, stage))
     if stage not in ("segmentation_scores", "evaluate"):
         return
     scores = json.loads((target.folder / "metrics.json").read_text())

@@ -60,10 +60,8 @@ def run(
         methods = {experiment.label: experiment.as_method() for experiment in experiments}
         clips, are_same = _common_clips(experiments)
         groups = experiments[0].groups() if are_same else {}
-        is_default = out is None
         out = out or paths.REPORTS / f"{experiments[0].dataset}.compare"
-        written_files = partial(comparison.written_files, others=[".gitignore"] if is_default else [])
-        with outputs.writing_folder(out, written_files) as new:
+        with outputs.writing_folder(out, comparison.written_files) as new:
             own = _in_workspace(experiments)
             skip_others = are_same and len({experiment.given_frames for experiment in experiments}) > 1
             if folders or given_frames or (skip_others and own and not own.recorded_entry().application):
@@ -75,8 +73,6 @@ def run(
                 columns += methods[(own or experiments[0]).label].baselines()
             scored = set.intersection(*(set(column.clip_frames()) for column in columns))
             lines = comparison.write(columns, new, clips=[clip for clip in clips if clip.name in scored], groups=groups)
-            if is_default:  # in another folder, it would hide the user's files from git
-                (new / ".gitignore").write_text("*\n")
     print(*lines, f"\n{out} has {', '.join(comparison.FILES)}.", sep="\n")
     print(f"Open this page in a browser: {(out / 'index.html').absolute().as_uri()}")
 

@@ -62,7 +62,7 @@ def run(repository: str, dataset: str, rev: str, out: Path | None, remote: str |
         raise InputError(f"{shown} has no finished dataset {dataset} at {rev} (it has {others}): {advice}")
     project = projects[having[0]]
     commit = project.get_rev()
-    with outputs.writing_folder(out, _fetched_files) as new:
+    with outputs.writing_folder(out, _fetched_files, in_git=True) as new:
         advice = "run `dvc push` there, or give the address of its remote with --remote"
         with as_input_errors(f"{shown}: the files of {dataset} cannot be fetched: {advice}"):
             _download(DVCFileSystem(repo=project), dataset, new)

@@ -43,7 +43,8 @@ class LastRun:
     def remember(self) -> None:
         """Saves the state of all dependencies and outputs in dvc.lock, except those of other datasets."""
         in_git = (file(dataset) for file in (paths.file_hashes, paths.main_scores) for dataset in self._datasets)
-        watched = set(map(str, (*LOCK_FILES, *in_git)))
+        pages = (paths.page(dataset, stage) / "index.html" for stage in paths.PAGES for dataset in self._datasets)
+        watched = set(map(str, (*LOCK_FILES, *in_git, *pages)))
         for lock in filter(Path.is_file, LOCK_FILES):
             for name, stage in yaml_file.read(lock).get("stages", {}).items():
                 if name.partition("@")[2] in ("", *self._datasets):

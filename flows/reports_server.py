@@ -43,12 +43,13 @@ def _has_password(request: HTTPConnection, password: str) -> bool:
 
 
 class _ReportFiles(StaticFiles):
-    """Follows symbolic links only within reports/, and into the store and DVC's cache."""
+    """Follows symbolic links only within reports/, to the outputs of pages, and into the store and DVC's cache."""
 
     def lookup_path(self, path: str) -> tuple[str, os.stat_result | None]:
         found, status = super().lookup_path(path)
         target = Path(os.path.realpath(found))
-        is_inside = target.is_relative_to(paths.REPORTS.resolve())
+        pages = (folder for stage in paths.PAGES for folder in Path().glob(str(paths.stage("*", stage))))
+        is_inside = any(target.is_relative_to(folder.resolve()) for folder in (paths.REPORTS, *pages))
         if status and (is_inside or target.is_relative_to(paths.store()) or target.is_relative_to(_dvc_cache())):
             return found, status
         return "", None

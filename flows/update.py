@@ -17,7 +17,7 @@ from pipeline.io.store import Store
 from pipeline.params.file import Params, load
 from pipeline.preprocessing.backends import raised_versions
 from pipeline.preprocessing.clips import raw_files
-from pipeline.project import adoption, create, edit_params, migration, stage_files
+from pipeline.project import adoption, create, earlier_pages, edit_params, migration, stage_files
 from pipeline.runtime.progress import track
 
 
@@ -67,11 +67,15 @@ def run() -> int:
 
 def migrate() -> set[Target]:
     """Writes params.yaml and dvc.yaml, and adopts results. Returns the stages of earlier releases that are left."""
+    is_project = paths.PARAMS.resolve().parent != paths.CHECKOUT  # in a clone, `git pull` brings versions and defaults
+    if is_project:
+        create.write_ignore_rules()
     all_params, with_results = load(paths.PARAMS), []
+    for dataset, stage in product(all_params.datasets(), paths.PAGES):
+        earlier_pages.move(Target(stage, dataset))
     for dataset in all_params.datasets():
         with suppress(InputError):  # its next run reports a wrong entry
             with_results += [dataset] * versions.is_of_earlier_release(dataset, all_params)
-    is_project = paths.PARAMS.resolve().parent != paths.CHECKOUT  # in a clone, `git pull` brings versions and defaults
     for name in (name for name in versions.raised(all_params) if name in raised_versions()):
         print(f"the backend {name} has version {versions.installed()[name]} now, which gives other results")
     with edit_params.editing() as content:

@@ -3,6 +3,7 @@
 import errno
 import os
 import reprlib
+import shutil
 import sys
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
@@ -117,6 +118,8 @@ def storage_problem(error: BaseException | None, place: object = "") -> str | No
     while error is not None:
         if isinstance(error, OSError) and error.errno in STORAGE:
             return f"{error.filename or place}: {os.strerror(error.errno)}; finished work is kept".removeprefix(": ")
+        if isinstance(error, shutil.Error) and (codes := [code for code in STORAGE if f"[Errno {code}]" in str(error)]):
+            return storage_problem(OSError(codes[0], ""), place)  # `copytree` keeps only the texts of its errors
         error = error.__cause__ or (None if error.__suppress_context__ else error.__context__)
     return None
 

@@ -11,7 +11,7 @@ data/<dataset>.keys/                  frames that somebody has edited (in git)
 data/<dataset>.things/<name>/         masks of a thing (in git)
 data/<dataset>/<stage>/manifest.csv   results of a stage, with their keys in the store
 data/<dataset>/<stage>/<clip>/        files of a clip, hard links to the store
-reports/<dataset>/index.html          report; also <dataset>.quality, <dataset>.backends and <dataset>.tables
+reports/<dataset>/index.html          links to the report; also <dataset>.quality and <dataset>.tables (in git)
 runs/<id>/                            tracebacks, and TensorBoard curves of trainings
 runs/<id>.log                         the log of a run
 .store/                               finished results (pipeline/io/store.py)
@@ -30,6 +30,8 @@ DVC_LOCK = Path("dvc.lock")
 TABLES_DVC_YAML = Path("tables/dvc.yaml")
 DATA = Path("data")
 REPORTS = Path("reports")
+PAGES = {"report": "", "quality_page": ".quality", "tables": ".tables"}
+"""The stages that write a web page, and what follows the dataset's name in reports/."""
 LAST_PREVIEW = "preview.last.png"
 """In the folder `media` of a report. The name has no step, so that `dvc plots diff` can pair two trainings."""
 RUNS = Path("runs")
@@ -166,9 +168,13 @@ def clip_list(dataset: str) -> Path:
 
 
 def stage(dataset: str, name: str) -> Path:
-    """Returns the output folder of a stage. Web pages are in reports/, everything else in data/."""
-    pages = {"report": dataset, "quality_page": f"{dataset}.quality", "tables": f"{dataset}.tables"}
-    return REPORTS / pages[name] if name in pages else DATA / dataset / name
+    """Returns the output folder of a stage."""
+    return DATA / dataset / name
+
+
+def page(dataset: str, name: str) -> Path:
+    """Returns the folder in which people open the output of a stage: see io/page_links.py."""
+    return REPORTS / f"{dataset}{PAGES[name]}" if name in PAGES else stage(dataset, name)
 
 
 def trial_page(dataset: str) -> Path:

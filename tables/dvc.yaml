@@ -68,4 +68,4 @@ stages:
         - edited_code
         - versions.tables
       outs:
-      - reports/${key}.tables
+      - data/${key}/tables

@@ -107,7 +107,7 @@ def test_foreign_files_anywhere_survive_all_commands(pulled, tmp_path_factory, m
                 del foreign[named[0]]
 
 
-@pytest.mark.parametrize("folder", ["data/mine/train", "data/typed/pose/videos", "reports/typed"])
+@pytest.mark.parametrize("folder", ["data/mine/train", "data/typed/pose/videos", "data/typed/report"])
 def test_new_refuses_footage_in_the_output_of_any_dataset(in_project, folder):
     Path(folder).mkdir(parents=True)
     video, before = shutil.copy(VIDEO, folder), paths.PARAMS.read_bytes()

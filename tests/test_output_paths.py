@@ -206,7 +206,7 @@ def test_a_readme_of_the_user_beside_a_model_is_no_card(in_project):
 def test_a_comparison_replaces_the_last_one_in_its_default_folder(in_project):
     for _ in range(2):
         main(["compare", "base", "HEAD"])
-    assert Path("reports/base.compare/.gitignore").read_text() == "*\n"
+    assert sh(Path(), "git status --porcelain -uall reports/base.compare") == ""
 
 
 @pytest.mark.slow

@@ -19,7 +19,7 @@ from pipeline.engine.cache.file_hashes import named_files
 from pipeline.engine.stages import STAGES, TRAININGS
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError, format_names
-from pipeline.io import outputs
+from pipeline.io import outputs, page_links
 from pipeline.params.file import load, parse
 from pipeline.runtime import log, source_code
 
@@ -254,7 +254,8 @@ class SyncedRun:
         return sorted(set(filter(None, map(transfer.footage_file, self._entries().values()))))
 
     def _changed_own_files(self) -> list[str]:
-        return git.changed([*OWN_FILES, *filter(transfer.is_imported, self._footage_files())])
+        links = (link for name in self._entries() for stage in paths.PAGES for link in page_links.find(name, stage))
+        return git.changed([*OWN_FILES, *links, *filter(transfer.is_imported, self._footage_files())])
 
     def _require_committable_results(self) -> None:
         files = [table(name) for name in self._entries() for table in DATASET_LISTS]

@@ -33,16 +33,20 @@ def new(path: Path | None, name: str | None, task: str | None, like: str | None,
     if like and quick and "weights_from" in given:
         raise InputError("--weights-from does not work with --like and --quick, which trains its own small model")
     options = _group_masks(chosen, values)
+    if path and choices.for_diffusion:
+        options["format_command"] = partial(format_command, path, task, **given)
     create_if_missing()
-    if like:
-        add_dataset.copy_entry(name, path, like, arguments["weights_from"], choices.palette, choices.gpus, quick=quick)
-        if not quick:
-            add_dataset.warn_of_cpu(name, like)
-    elif path and chosen:
-        if choices.for_diffusion:
-            options["format_command"] = partial(format_command, path, task, **given)
-        add_dataset.from_footage(name, path, chosen, choices, **options)
-    add_dataset.print_next_steps(name, choices, is_copy=bool(like))
+    with add_dataset.repeatable(name, repr([name, path, task, like, given])) as is_added:
+        if is_added:
+            add_dataset.complete(name, choices.gpus, quick=quick)
+        elif like:
+            weights_from = arguments["weights_from"]
+            add_dataset.copy_entry(name, path, like, weights_from, choices.palette, choices.gpus, quick=quick)
+            if not quick:
+                add_dataset.warn_of_cpu(name, like)
+        elif path and chosen:
+            add_dataset.from_footage(name, path, chosen, choices, **options)
+        add_dataset.print_next_steps(name, choices, is_copy=bool(like))
 
 
 def format_command(path: Path, task: str | None, name: str, **given: Any) -> str:

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import numpy as np
 from jaxtyping import Integer, UInt8
-from safetensors.torch import load_file, save_file
+from safetensors.torch import load_file, save
 
 from pipeline.engine.checkpoints.named_models import find_model, load
 from pipeline.errors import InputError
@@ -110,8 +110,7 @@ def _write(model: ModelFolder, out: Path) -> None:
     weights = load_file(model.networks / f"{stem}.safetensors")
     if not has_own_code:  # its buffers, such as a noise schedule, may need their precision
         weights = {name: weight.half() for name, weight in weights.items()}
-    save_file(weights, out / f"{stem}.safetensors")
-    shutil.copymode(out / f"{stem}.json", out / f"{stem}.safetensors")  # safetensors lets only the owner read the file
+    (out / f"{stem}.safetensors").write_bytes(save(weights))  # `save_file` raises no OSError on a full disk
     if stem == "generator":
         if first_frames := model.first_frames:
             _write(ModelFolder.find(first_frames), out / FIRST_FRAMES)

@@ -2,6 +2,7 @@
 
 import json
 import logging
+from pathlib import Path
 
 from pipeline import params, paths
 from pipeline.engine.cache.stage_outputs import unusable_sequences
@@ -29,7 +30,8 @@ def show_result(targets: list[Target], all_params: Params) -> None:
         log.say(quality_page_hint(dataset))
     elif stage == "report" and Target("quality_page", dataset) not in targets and is_quality_page_stale(dataset):
         log.say(f"The quality page is out of date: vid2vid run {dataset} --stage quality_page")
-    if not (page := target.folder / "index.html").is_file():
+    pages = (folder / "index.html" for folder in (paths.page(dataset, stage), target.folder))
+    if not (page := next(filter(Path.is_file, pages), None)):
         return
     if stage == "report":
         entry = all_params.entry(dataset)

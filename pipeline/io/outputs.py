@@ -3,6 +3,8 @@
 Every folder that the user names is written with `writing_folder`, which never deletes a file of the user.
 """
 
+import fcntl
+import filecmp
 import json
 import os
 import shutil
@@ -17,6 +19,7 @@ from typing import Any
 
 from pipeline import paths
 from pipeline.errors import InputError
+from pipeline.io import git_ignore
 from pipeline.runtime.hashing import key_of
 
 UNFINISHED = ".unfinished-"
@@ -24,6 +27,8 @@ UNFINISHED = ".unfinished-"
 They stay after SIGKILL, and if an interrupted command can resume from them."""
 LONGEST_NAME = 255 - len(UNFINISHED)
 """In bytes. File systems would refuse a longer name with that prefix."""
+MOVES = "moves.json"
+"""In a temporary folder, while its files replace those of the output."""
 
 EarlierFiles = Callable[[Path], Iterable[str | Path] | None]
 """Returns the relative paths that the command has written to a folder, or None if that lacks its valid marker."""
@@ -32,8 +37,7 @@ EarlierFiles = Callable[[Path], Iterable[str | Path] | None]
 def require_outside_stages(out: Path) -> None:
     """Raises InputError if `out` is in the output folder of a stage, where a run or DVC would delete it."""
     for folder in (out.resolve(), *out.resolve().parents):
-        is_in_project = folder.parent.name == paths.REPORTS.name or folder.parent.parent.name == paths.DATA.name
-        if is_in_project and has_stage_manifest(folder):
+        if folder.parent.parent.name == paths.DATA.name and has_stage_manifest(folder):
             raise InputError(f"{out} is in the output folder of a stage, which a run replaces: choose another folder")
 
 
@@ -73,22 +77,25 @@ def read_marker(file: Path, keys: Iterable[str]) -> dict[str, Any] | None:
 
 
 @contextmanager
-def writing_folder(out: Path, earlier_files: EarlierFiles = lambda out: None) -> Iterator[Path]:
+def writing_folder(
+    out: Path, earlier_files: EarlierFiles = lambda out: None, *, in_git: bool = False
+) -> Iterator[Path]:
     """Yields a path to write a folder to. Its files are moved to `out` at the end of the block.
 
     They replace the `earlier_files`. All other files stay, and raise InputError if they have a name that is needed.
-    After an error, `out` is as before.
+    After an error, `out` is as before. After a kill, the next call cleans up. Git ignores the files, unless `in_git`.
     """
     target = out.resolve()
     if target.exists() and not target.is_dir():
         raise InputError(f"{out} is a file: choose a folder")
     require_outside_stages(out)
     target.parent.mkdir(parents=True, exist_ok=True)
-    # An existing folder may be a mount point, and its parent may be read-only.
-    with TemporaryDirectory(dir=target if target.exists() else target.parent, prefix=UNFINISHED) as temporary:
-        new = Path(temporary, "new", target.name)
+    with _temporary_folder(target) as temporary:
+        new = temporary / "new" / target.name
         new.parent.mkdir()
         yield new
+        if not in_git:
+            git_ignore.exclude(_topmost_new(new, target))
         if not target.exists():
             move_finished(new, target)
             return
@@ -99,7 +106,49 @@ def writing_folder(out: Path, earlier_files: EarlierFiles = lambda out: None) ->
         # A name from a marker must not lead out of the folder.
         inside = [name for name in earlier if (target / name).parent.resolve().is_relative_to(target)]
         replaced = {name for name in (*inside, *names) if _is_file_or_link(target / name)}
-        _exchange_files(target, new, names, replaced, aside=Path(temporary, "old"))
+        _exchange_files(target, new, names, replaced, temporary=temporary)
+
+
+def _topmost_new(new: Path, out: Path) -> list[Path]:
+    """Returns the fewest paths in `out` that cover the new files, but no file of the user."""
+    if not (new.is_dir() and out.is_dir()):
+        return [out]
+    return [path for entry in new.iterdir() for path in _topmost_new(entry, out / entry.name)]
+
+
+@contextmanager
+def _temporary_folder(out: Path) -> Iterator[Path]:
+    """Yields a locked folder for writing `out`. First completes and removes those of killed commands."""
+    prefix = f"{UNFINISHED}{key_of({'name': out.name})[:8]}-"
+    for left in (*out.parent.glob(f"{prefix}*/"), *out.glob(f"{prefix}*/")):
+        with suppress(OSError), (left / "lock").open("a") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)  # fails if its command still runs
+            _complete_exchange(out, left)
+            shutil.rmtree(left)
+    # An existing folder may be a mount point, and its parent may be read-only.
+    with (
+        TemporaryDirectory(dir=out if out.exists() else out.parent, prefix=prefix) as folder,
+        Path(folder, "lock").open("a") as lock,
+    ):
+        with suppress(OSError):  # some network drives have no locks
+            fcntl.flock(lock, fcntl.LOCK_EX)
+        yield Path(folder)
+
+
+@contextmanager
+def creating_folder(option: str, out: Path) -> Iterator[Path]:
+    """Like `replacing`, but `out` must be new, or have the same content, as after an interrupted command."""
+    with replacing(out) as new:
+        yield new
+        if not have_same_content(new, out):
+            require_new_folder(option, out)
+
+
+def have_same_content(first: Path, second: Path) -> bool:
+    if first.is_dir() and second.is_dir():
+        names = {entry.name for folder in (first, second) for entry in folder.iterdir()}
+        return all(have_same_content(first / name, second / name) for name in names)
+    return first.is_file() and second.is_file() and filecmp.cmp(first, second, shallow=False)
 
 
 def require_free(out: Path, names: Iterable[Path], *, may_replace: bool = False) -> None:
@@ -120,19 +169,21 @@ def _is_file_or_link(path: Path) -> bool:
     return path.is_file() or path.is_symlink()
 
 
-def _exchange_files(out: Path, new: Path, added: list[Path], removed: set[Path], *, aside: Path) -> None:
+def _exchange_files(out: Path, new: Path, added: list[Path], removed: set[Path], *, temporary: Path) -> None:
     """Moves all old files away before any new one arrives, so that even a kill never mixes two versions."""
 
     def by_depth(names: Iterable[Path]) -> list[Path]:
         return sorted(names, key=lambda name: len(name.parts))  # the marker is at the top, and is missing only briefly
 
-    moves = [(out / name, aside / name) for name in reversed(by_depth(removed))]
+    moves = [(out / name, temporary / "old" / name) for name in reversed(by_depth(removed))]
     moves += [(new / name, out / name) for name in by_depth(added)]
     for name in added:
         _flush(new / name)
         if name in removed and not (out / name).is_symlink():
             shutil.copymode(out / name, new / name)
-    with ExitStack() as undo:
+    (temporary / MOVES).write_text(json.dumps({"removed": [*map(str, removed)], "added": [*map(str, added)]}))
+    with ExitStack() as at_end, ExitStack() as undo:
+        at_end.callback((temporary / MOVES).unlink)
         for source, destination in moves:
             destination.parent.mkdir(parents=True, exist_ok=True)
             undo.callback(_move_back, destination, source)
@@ -142,6 +193,19 @@ def _exchange_files(out: Path, new: Path, added: list[Path], removed: set[Path],
         with suppress(OSError):  # it still has files
             (out / folder).rmdir()
     _flush(out)
+
+
+def _complete_exchange(out: Path, temporary: Path) -> None:
+    """Makes the moves that a kill has kept `_exchange_files` from making. Never replaces a file."""
+    if names := read_marker(temporary / MOVES, ["removed", "added"]):
+        moves = [(out, temporary / "old", name) for name in names["removed"]]
+        moves += [(temporary / "new" / out.name, out, name) for name in names["added"]]
+        for source, destination, name in moves:
+            is_inside = not Path(name).is_absolute() and ".." not in Path(name).parts
+            if is_inside and os.path.lexists(source / name) and not os.path.lexists(destination / name):
+                (destination / name).parent.mkdir(parents=True, exist_ok=True)
+                shutil.move(source / name, destination / name)
+        (temporary / MOVES).unlink()
 
 
 def _move_back(moved: Path, origin: Path) -> None:
@@ -212,8 +276,8 @@ def can_link(source: Path, destination: Path) -> bool:
     """Returns whether files in the folder `source` can have hard links in the folder `destination`."""
     try:
         with (
-            NamedTemporaryFile(prefix=".", dir=source) as file,
-            TemporaryDirectory(prefix=".", dir=destination) as links,
+            NamedTemporaryFile(prefix=UNFINISHED, dir=source) as file,
+            TemporaryDirectory(prefix=UNFINISHED, dir=destination) as links,
         ):
             os.link(file.name, Path(links, "link"))
     except OSError:

@@ -1,7 +1,8 @@
 """The work of `vid2vid new`: adds a dataset to params.yaml, and tells what to do next."""
 
 import logging
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
 from typing import Any
@@ -13,31 +14,59 @@ from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import all_up_to
 from pipeline.engine.workers import pool
 from pipeline.errors import InputError, with_unit
-from pipeline.io import video
+from pipeline.io import outputs, video
 from pipeline.io.images import read_size
 from pipeline.params.clips import MOST_ENLARGED
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import GPU_ENTRIES, load
 from pipeline.params.sources import is_sampled
 from pipeline.preprocessing.clips import raw_files
-from pipeline.preprocessing.clips.sources import find_sequences
+from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
 from pipeline.preprocessing.clips.sources.dispatch import say_published_count
 from pipeline.project import (
     check_data,
+    create,
     estimates,
     for_diffusion,
     machine,
     new_dataset,
     new_from_footage,
     new_from_pairs,
+    stage_files,
     storage,
     typed_entries,
 )
 from pipeline.project.choices import Choices
 from pipeline.runtime import log
+from pipeline.runtime.hashing import key_of
 from pipeline.runtime.machine_variables import setting_name
 from pipeline.runtime.progress import notice, notice_all
 from pipeline.tasks import Task
+
+
+@contextmanager
+def repeatable(name: str, command: str) -> Iterator[bool]:
+    """Yields whether the same command has added the dataset before, but has not come to its end."""
+    marker = Path(f"{outputs.UNFINISHED}new-{key_of({'command': command})[:16]}")
+    exists = name in load(paths.PARAMS).datasets()
+    if not exists:
+        marker.touch()
+    try:
+        yield exists and marker.exists()
+    except InputError:
+        if name not in load(paths.PARAMS).datasets():
+            marker.unlink(missing_ok=True)
+        raise
+    marker.unlink(missing_ok=True)
+
+
+def complete(name: str, wanted_gpus: int | None, *, quick: bool) -> None:
+    """Does what follows the writing of an entry."""
+    stage_files.declare_datasets()
+    create.ignore_footage(load(paths.PARAMS).entry(name).source)
+    if not quick:
+        machine.use_gpus(wanted=wanted_gpus)
+    log.say(f"{paths.PARAMS} has {name} now.")
 
 
 def copy_entry(
@@ -103,14 +132,18 @@ def _say_what_was_found(entry: params.Entry, path: Path) -> None:
     log.say(f"{path} has {with_unit(len(videos), 'video')}{images}.")
     say_published_count(entry.source, files)
     if videos:
-        first, clips = raw_files.root(path) / videos[0].files[0], entry.clips
-        header = video.estimate_properties(first) if isinstance(entry.source, params.VideoFiles) else None
-        width, height = (header.width, header.height) if header else read_size(first)
+        clips, (width, height) = entry.clips, _frame_size(entry, path, videos[0])
         if max(clips.width / width, clips.height / height) > MOST_ENLARGED:
             notice(
                 f"warning: {videos[0].name} has frames of {width}x{height}, but the recipe is for "
                 f"{clips.width}x{clips.height}, so they are upscaled: `vid2vid new {path}` writes one for their size"
             )
+
+
+def _frame_size(entry: params.Entry, path: Path, sequence: SourceSequence) -> tuple[int, int]:
+    first = raw_files.root(path) / sequence.files[0]
+    header = video.estimate_properties(first) if isinstance(entry.source, params.VideoFiles) else None
+    return (header.width, header.height) if header else read_size(first)
 
 
 def _require_footage(like: str, entry: params.Entry) -> None:
@@ -134,21 +167,23 @@ def from_footage(name: str, path: Path, task: Task, choices: Choices, *, quick: 
         if task.advice:
             log.say(task.advice)
         if task.takes("footage") and (task.application or task.crops_face) and "mask" not in given:
-            _print_other_resolution(name, task)
+            _print_other_resolution(name, path.expanduser(), task)
     if choices.size and not choices.for_diffusion:
         log.say(
             "--size is for other trainers. To train here at a high resolution, with a test split, use --resolution."
         )
 
 
-def _print_other_resolution(name: str, task: Task) -> None:
+def _print_other_resolution(name: str, path: Path, task: Task) -> None:
     entry = load(paths.PARAMS).entry(name)
     if entry.train.refiner:
         log.say("For a small and faster model without a refiner, add --resolution low.")
     elif entry.application:
         log.say("For a model that generates large frames itself, and holds no photographs, add --resolution 480p.")
-    elif not task.crops_face and min(entry.clips.width, entry.clips.height) < 480:
-        log.say("For larger frames, add --resolution 480p.")
+    elif not task.crops_face and (side := min(entry.clips.width, entry.clips.height)) < 480:
+        with suppress(InputError, IndexError):  # the first sequence may be one that is left out
+            if min(_frame_size(entry, path, find_sequences(entry.source, raw_files.names(path))[0])) > side:
+                log.say("For larger frames, add --resolution 480p.")
 
 
 def _print_training_length(name: str) -> None:

@@ -1,7 +1,7 @@
 """Creates a project in the current folder: params.yaml, and what DVC needs."""
 
+import errno
 import os
-import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -9,7 +9,7 @@ from pathlib import Path
 from pipeline import params, paths
 from pipeline.engine import versions
 from pipeline.errors import InputError
-from pipeline.io import outputs
+from pipeline.io import git_ignore, outputs
 from pipeline.io.images.files import IMAGES
 from pipeline.io.video.files import COMMON, VIDEOS
 from pipeline.params import defaults, yaml_file
@@ -24,8 +24,11 @@ IGNORED_BY_GIT = (
     "/reports/*.backends/",
     "/runs/",
     ".env",
+    f"{outputs.UNFINISHED}*",
 )
-IGNORED_BY_DVC = ("/.prefect", "/.store", "/runs")
+IGNORED_BY_DVC = ("/.prefect", "/.store", "/runs", f"{outputs.UNFINISHED}*")
+NEEDS_COMMIT = Path(f"{outputs.UNFINISHED}repository")
+"""Exists from before `git init` until after the first commit, so that an interrupted command can be repeated."""
 DVC_CONFIG = (
     "[core]\n    analytics = false\n    autostage = false\n    check_update = false\n[cache]\n    type = "
     '"hardlink,symlink,copy"\n'
@@ -51,13 +54,14 @@ def create_if_missing() -> None:
     """
     written = load(paths.PARAMS) if paths.PARAMS.exists() else None
     stages = paths.DVC_YAML.read_text(encoding="utf-8") if paths.DVC_YAML.exists() else ""
-    if written and written.has_top_sections and (stages or not written.has_versions):  # a clone has no versions
+    is_complete = written and written.has_top_sections and (stages or not written.has_versions)  # a clone has none
+    if is_complete and not NEEDS_COMMIT.exists():
         return
     if stages and stage_files.BEGINNING not in stages:
         raise InputError(f"{paths.DVC_YAML} belongs to another project: run the command in a folder without this file")
     if written:
         _add_top_sections(with_versions=stage_files.IN_CLONE not in stages)
-    if not (written and stages):
+    if not (written and stages) or NEEDS_COMMIT.exists():
         _create()
 
 
@@ -75,7 +79,9 @@ def _add_top_sections(*, with_versions: bool) -> None:
 def _create() -> None:
     has_git = shutil.which("git") is not None
     problem = _git("rev-parse", "--git-dir") if has_git else ""
-    new_repository = "not a git repository" in problem  # git also refuses repositories of other users
+    if "not a git repository" in problem:  # git also refuses repositories of other users
+        NEEDS_COMMIT.touch()
+    new_repository = has_git and NEEDS_COMMIT.exists()
     if new_repository and (problem := _git("init", "--quiet")):
         raise InputError(f"git cannot create a repository here: {problem}")
     dvc_config = DVC_CONFIG if has_git else DVC_CONFIG.replace("[core]\n", "[core]\n    no_scm = true\n")
@@ -84,23 +90,26 @@ def _create() -> None:
         ".dvc/.gitignore": "/config.local\n/tmp\n/cache\n",
         "prefect.toml": PREFECT_CONFIG,
     }
-    new = [name for name in files if not Path(name).exists()]
-    Path(".dvc").mkdir(exist_ok=True)
-    for name in new:
-        Path(name).write_text(files[name])
-    _add_lines(Path(".gitignore"), IGNORED_BY_GIT)
-    _add_lines(Path(".dvcignore"), IGNORED_BY_DVC)
-    if not paths.PARAMS.exists():
-        with outputs.replacing(paths.PARAMS) as file:
-            file.write_text(new_params(), encoding="utf-8")
+    write_ignore_rules()
+    for name, text in (files | {str(paths.PARAMS): new_params()}).items():
+        if not Path(name).exists():
+            with outputs.replacing(Path(name)) as file:
+                file.write_text(text, encoding="utf-8")
     stage_files.write()
-    if new_repository:
+    if new_repository and _git("rev-parse", "--verify", "HEAD"):
+        own = [name for name in files if Path(name).read_bytes() == files[name].encode()]
         problem = _commit(
-            [*map(str, (paths.PARAMS, paths.DVC_YAML, stage_files.PLOT_TEMPLATE)), ".gitignore", ".dvcignore", *new]
+            [*map(str, (paths.PARAMS, paths.DVC_YAML, stage_files.PLOT_TEMPLATE)), ".gitignore", ".dvcignore", *own]
         )
+    NEEDS_COMMIT.unlink(missing_ok=True)
     log.say(f"Created a project in {Path.cwd()}")
     if problem:
         log.warn(f"Only `dvc exp run` does not work yet, because it needs a commit. git says:\n{problem}")
+
+
+def write_ignore_rules() -> None:
+    add_lines(Path(".gitignore"), IGNORED_BY_GIT)
+    add_lines(Path(".dvcignore"), IGNORED_BY_DVC)
 
 
 def ignore_footage(source: params.Source) -> None:
@@ -112,16 +121,16 @@ def ignore_footage(source: params.Source) -> None:
             continue
         listed = os.fsdecode(subprocess.run([*listing, str(path)], capture_output=True).stdout).split("\0")
         untracked = [Path(name) for name in listed if name and Path(name).name != ".gitignore"]
-        rule = "".join("/" + re.sub(r"[\\*?[ ]", r"\\\g<0>", part) for part in path.relative_to(Path.cwd()).parts)
+        rule = git_ignore.rule(path.relative_to(Path.cwd()))
         if paths.DATA.absolute().is_relative_to(path):  # the folder also has files of the project
             suffixes = {file.suffix for file in untracked if file.suffix.lower() in (*IMAGES, *VIDEOS)}
             drawn = (f"!/{folder('*')}/**" for folder in (paths.keyframes, paths.own_labels, paths.things))
             if suffixes:
                 suffixes |= {*COMMON, *map(str.upper, COMMON)}  # for videos that come later
-                _add_lines(Path(".gitignore"), (*(f"{rule}/**/*{suffix}" for suffix in sorted(suffixes)), *drawn))
+                add_lines(Path(".gitignore"), (*(f"{rule}/**/*{suffix}" for suffix in sorted(suffixes)), *drawn))
         elif untracked:
             rules = (f"{rule}/**", f"!{rule}/**/", f"!{rule}/**/*.dvc") if path.is_dir() else (rule,)
-            _add_lines(Path(".gitignore"), rules)
+            add_lines(Path(".gitignore"), rules)
 
 
 def _commit(files: list[str]) -> str:
@@ -132,11 +141,14 @@ def _commit(files: list[str]) -> str:
 
 
 def _git(*arguments: str) -> str:
-    """Runs git. Returns its error message, or an empty string."""
+    """Runs git. Returns its error message, or an empty string. Raises OSError if the disk is full."""
     english = {**os.environ, "LC_ALL": "C"}
     done = subprocess.run(["git", *arguments], capture_output=True, text=True, errors="replace", env=english)
     if done.returncode == 0:
         return ""
+    for code in (errno.ENOSPC, errno.EDQUOT):
+        if os.strerror(code) in done.stderr or "Out of diskspace" in done.stderr:
+            raise OSError(code, os.strerror(code), ".git")
     return (done.stderr or done.stdout).strip() or f"git {arguments[0]} failed"
 
 
@@ -147,7 +159,7 @@ def new_params() -> str:
     return PARAMS_BEGINNING + top + comment + yaml_file.dumps({"versions": versions.installed()})
 
 
-def _add_lines(path: Path, lines: tuple[str, ...]) -> None:
+def add_lines(path: Path, lines: tuple[str, ...]) -> None:
     old = path.read_text(encoding="utf-8") if path.exists() else ""
     missing = [line for line in lines if line not in old.splitlines()]
     if missing:

@@ -45,11 +45,11 @@ def write(file: Path = paths.DVC_YAML, *, in_checkout: bool = False) -> None:
     content = _round_trip().load(text(file, in_checkout=in_checkout))
     if file.exists() and not in_checkout:
         _keep_additions(file, content)
+    if file == paths.DVC_YAML and (in_checkout or not PLOT_TEMPLATE.exists()):
+        with outputs.replacing(PLOT_TEMPLATE) as template:
+            shutil.copyfile(Path(__file__).with_name("loss_plot.json"), template)
     _dump(content, file)
     if file == paths.DVC_YAML:
-        if in_checkout or not PLOT_TEMPLATE.exists():
-            PLOT_TEMPLATE.parent.mkdir(parents=True, exist_ok=True)
-            shutil.copyfile(Path(__file__).with_name("loss_plot.json"), PLOT_TEMPLATE)
         declare_datasets()
 
 

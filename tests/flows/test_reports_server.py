@@ -32,6 +32,15 @@ def test_a_password_without_a_user_takes_any_user():
     assert [browser("dummy").get("/", auth=("anyone", given)).status_code for given in ("dummy", "")] == [200, 401]
 
 
+def test_a_page_is_served_through_its_links():
+    for stage in ("report", "clips"):
+        Path("data/mine", stage).mkdir(parents=True)
+        Path("data/mine", stage, "a.mp4").write_text(stage)
+        Path(f"reports/mine/{stage}").symlink_to(f"../../data/mine/{stage}")
+    answers = (browser("a:b").get(f"/mine/{stage}/a.mp4", auth=("a", "b")) for stage in ("report", "clips"))
+    assert [answer.status_code for answer in answers] == [200, 404]
+
+
 def test_links_lead_only_into_the_store_and_the_cache_of_dvc(tmp_path, monkeypatch):
     monkeypatch.setenv("V2V_STORE", str(tmp_path / "store"))
     Path(".dvc/config").write_text("[cache]\n    dir = ../../cache\n")

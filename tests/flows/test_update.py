@@ -2,11 +2,13 @@
 
 import re
 import shutil
+from contextlib import chdir
 from dataclasses import replace
 from pathlib import Path
 from unittest.mock import Mock
 
 import pytest
+from dvc.repo import Repo
 
 import vid2vid
 from flows import driver, environment, recomputing, run, update
@@ -333,3 +335,27 @@ def test_a_fresh_clone_and_an_older_commit_keep_their_models(folder, monkeypatch
     assert vid2vid.load("typed").task == "maps"
     update.run()
     assert not outdated("typed")
+
+
+def test_an_earlier_report_moves_and_no_command_of_dvc_deletes_the_notes_beside_it(folder):
+    in_project(BASE)
+    page, notes = Path("reports/base/index.html"), Path("reports/base/notes.txt")
+    before = page.read_bytes()
+    notes.write_text("mine")
+    Path("reports/.gitignore").write_text("/base\n")
+    assert update.run() == 0 and page.read_bytes() == before and not outdated("base", "report")
+    git = "git -c user.name=test -c user.email=test@example.invalid"
+    sh(folder, "git add .", f"git rm -q --cached {notes}", f"{git} commit -qm Update", "git clone -q . ../clone")
+    with Repo() as repository:
+        repository.reproduce("report@base", single_item=True, force=True)
+        repository.checkout("report@base", force=True)
+    assert notes.read_text() == "mine" and page.is_file()
+
+    shutil.rmtree(paths.stage("base", "report"))
+    sh(folder, "git checkout dvc.lock")
+    with Repo() as repository:
+        repository.checkout(force=True, allow_missing=True)
+    assert notes.read_text() == "mine" and page.read_bytes() == before
+    with Repo("../clone", config={"cache": {"dir": str(folder / ".dvc/cache")}}) as clone, chdir("../clone"):
+        clone.checkout("report@base")
+        assert page.read_bytes() == before

@@ -102,7 +102,7 @@ def _write_dvc_yaml(path: Path) -> None:
                 "cmd": f"python -m tests.flows.tiny_pipeline {name} --dataset ${{key}}",
                 "deps": dependencies,
                 "params": [{"data/${key}.hashes.yaml": [f"versions.{name}"]}],
-                "outs": ["reports/${key}.quality" if name == "quality_page" else f"data/${{key}}/{name}"],
+                "outs": [f"data/${{key}}/{name}"],
             },
         }
         for name, dependencies in STAGES.items()

@@ -5,6 +5,7 @@ import shutil
 from contextlib import chdir, suppress
 from dataclasses import dataclass
 from functools import cache
+from itertools import product
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest.mock import patch
@@ -16,10 +17,11 @@ from flows import update
 from flows.run import run
 from pipeline import paths
 from pipeline.engine.stages import STAGES
+from pipeline.engine.targets import Target
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
 from pipeline.params.model_types import Application
-from pipeline.project import adoption, create, edit_params
+from pipeline.project import adoption, create, earlier_pages, edit_params
 from pipeline.runtime.hashing import file_sha256
 from tests.conftest import IN_PROCESS, REPOSITORY
 
@@ -99,7 +101,7 @@ _updated_files: dict[Path, dict[Path, bytes]] = {}
 def open_copy(stored: Stored, *, updated: bool = True) -> Params:
     """Copies the project to the working directory, and returns its settings.
 
-    `updated`: after the migration of `vid2vid update`. dvc.lock stays as it is.
+    `updated`: after the migration of `vid2vid update`. In dvc.lock, only the paths of pages change.
     """
     shutil.copytree(stored.folder, Path(), dirs_exist_ok=True)
     if updated and stored.folder not in _updated_files:
@@ -111,6 +113,8 @@ def open_copy(stored: Stored, *, updated: bool = True) -> Params:
             _updated_files[stored.folder] = {file: file.read_bytes() for file in files}
     for file, content in _updated_files[stored.folder].items() if updated else ():
         file.write_bytes(content)
+    for name, stage in product(load(paths.PARAMS).datasets(), paths.PAGES) if updated else ():
+        earlier_pages.move(Target(stage, name))
     return load(paths.PARAMS)
 
 

@@ -51,8 +51,6 @@ def run(
     path, edited = _footage_and_edit(path, edited)
     recording = open_footage(path)
     things = new_things.find_things(masks or {}, recording)
-    if things:
-        outputs.require_new_folder("the folder for the masks", paths.things(name))
     notice_all(describe_losses(recording, is_prores=any(thing.do == "cut_out" for thing in things.values())))
 
     folder: Path | None = paths.keyframes(name)
@@ -188,8 +186,7 @@ def _copy_keyframes(edited: Path, folder: Path, recording: Recording) -> str:
             f"--edited: {edited} has no edited frame of this footage, with the number of its frame in its name"
         )
     if folder.resolve() != edited.resolve():
-        outputs.require_new_folder("the folder for the keyframes", folder)
-        with outputs.replacing(folder) as unfinished:
+        with outputs.creating_folder("the folder for the keyframes", folder) as unfinished:
             unfinished.mkdir()
             for file in files.values():
                 shutil.copyfile(file, unfinished / file.name)

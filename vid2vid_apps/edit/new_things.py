@@ -66,7 +66,7 @@ def copy_masks(things: Mapping[str, NewThing], folder: Path, recording: Recordin
 
     A copy gets a new name if its number is not that of its frame.
     """
-    with outputs.replacing(folder) as unfinished:
+    with outputs.creating_folder("the folder for the masks", folder) as unfinished:
         for name, thing in things.items():
             (unfinished / name).mkdir(parents=True)
             for t, file in files_by_frame(thing.files, recording, may_shift=True).items():

@@ -18,7 +18,7 @@ from pipeline.commands.synthesize.request import Request, Result
 from pipeline.errors import BadFootage, InputError, NobodyFound
 from pipeline.inference import segments
 from pipeline.inference.segments import InferenceState, WorkFolder
-from pipeline.io import arrays, folders, outputs
+from pipeline.io import arrays, folders, git_ignore, outputs
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import SegmentWriter, saving_images
 from pipeline.runtime.progress import Bar, notice, transient_bars
@@ -128,6 +128,7 @@ def write(
 
 def _publish_images(finished: Path, out: Path, request: Request) -> None:
     if not request.replaced_images(out):
+        git_ignore.exclude([out.resolve()])
         return outputs.move_finished(finished, out.resolve())
     with outputs.writing_folder(out, request.replaced_images) as new:
         _link_files(finished, new)  # an interruption removes `new`
@@ -146,6 +147,7 @@ def _save_partial(result: Result, files: list[Path], *, writer: SegmentWriter, w
     if work.has(name) and (earlier := result.video.with_name(work.load(name))).is_file():
         return earlier
     partial = result.new_partial()
+    git_ignore.exclude([partial.video])
     writer.join(files, partial=partial.video)
     if result.images and partial.images:
         with outputs.writing_folder(partial.images) as new:

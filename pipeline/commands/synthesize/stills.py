@@ -8,7 +8,7 @@ from pipeline.commands.synthesize.request import Request
 from pipeline.errors import InputError
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.segments import WorkFolder
-from pipeline.io import arrays, outputs
+from pipeline.io import arrays, git_ignore, outputs
 from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.progress import notice, track, transient_bars
 from pipeline.vision import visualize
@@ -44,6 +44,7 @@ def _require_free_names(files: list[Path], request: Request) -> None:
     if repeated := [name for name, count in names.items() if count > 1]:
         raise InputError(f"{request.maps}: several maps would be saved as {repeated[0]}: rename or remove one")
     outputs.require_free(request.out, map(Path, names))
+    git_ignore.exclude([request.out / name for name in names] if request.out.exists() else [request.out])
 
 
 def _write_images(model: MapModel, request: Request, *, maps: Maps, file: Path) -> None:

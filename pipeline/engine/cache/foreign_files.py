@@ -24,7 +24,7 @@ from pipeline.engine import main_scores
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError
-from pipeline.io import dvc_lock, manifest, outputs
+from pipeline.io import dvc_lock, manifest, outputs, page_links
 from pipeline.io.folders import SYSTEM_FILES
 from pipeline.io.store import SIZES, Store
 from pipeline.runtime.progress import waiting
@@ -100,13 +100,21 @@ def replacing_output(target: Target) -> Iterator[Path]:
         yield new
         # List both versions, because a kill may leave the old or the new folder.
         _write_list(target, require_none_in(target), _list_files(new))
+        page_links.renew(target.dataset, target.stage)  # only the old output shows whether a file is a copy of it
         if folder.exists():
             folder.rename(old)
         new.rename(folder)
+        page_links.renew(target.dataset, target.stage)
     finally:
         if old.exists() and not folder.exists():
             old.rename(folder)
         shutil.rmtree(beside, ignore_errors=True)
+
+
+def newest(target: Target) -> str | None:
+    """Returns the name of the newest foreign file in an output that has no list yet."""
+    files = _list_files(target.folder)
+    return _newest_unknown(target, files, {*files}, has_list=False)
 
 
 def _write_list(target: Target, *versions: Files) -> None:

@@ -11,7 +11,7 @@ from pipeline.engine.declaration import Stage
 from pipeline.engine.job_kinds import job_kind
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
-from pipeline.io import dvc_lock, manifest
+from pipeline.io import dvc_lock, manifest, page_links
 from pipeline.io.folders import is_hidden
 from pipeline.io.manifest import Row
 from pipeline.io.outputs import link_or_copy
@@ -122,7 +122,9 @@ def pulled_results(stage: Stage, dataset: str, store: Store) -> dict[str, list[R
 
 
 def adopt_outputs(dataset: str) -> None:
-    """Adds results from `dvc pull` to the store, so that they are not recomputed."""
+    """Adds results from `dvc pull` to the store, so that they are not recomputed. Links to their pages."""
+    for name in paths.PAGES:
+        page_links.renew(dataset, name)
     store = Store(paths.store())
     with store.locked(ALL_RESULTS, shared=True):
         store.claim({key for stage in STAGES for key in keys_in_use(stage, dataset, store)} - store.claimed())

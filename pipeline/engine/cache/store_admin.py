@@ -11,7 +11,7 @@ from pipeline.engine.cache.stage_outputs import keys_in
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError, with_unit
-from pipeline.io import folders
+from pipeline.io import folders, page_links
 from pipeline.io.store import ALL_RESULTS, Store
 from pipeline.params.file import load
 from pipeline.training import phase_cache
@@ -46,13 +46,13 @@ def prune(unfinished: bool = False) -> None:
             other_projects = set(_entries(store.root / "projects")) - {store.project}
             other_claims = _entries(*(project / "claims" for project in other_projects))
             still_claimed = (claimed & used) | {claim.name for claim in other_claims}
-            for key in claimed - used:
-                (store.project / "claims" / key).unlink()
             num_removed = _remove(store, claimed - still_claimed)
             num_phases = phase_cache.prune(
                 store.phases,
                 lambda key: key in still_claimed or any(map(folders.is_dir, (store.path(key), store.work_path(key)))),
             )
+            for key in claimed - used:  # last, because a repeated prune finds the results only by their claims
+                (store.project / "claims" / key).unlink()
     except TimeoutError as error:
         raise InputError(f"{error}: nothing was removed; wait for it to end") from None
     kept = set(store.keys())
@@ -114,11 +114,11 @@ def _folders_of_removed_datasets() -> list[Path]:
         datasets = load(paths.PARAMS).datasets()
     except InputError:
         return []
-    names = {folder.name.partition(".")[0] for folder in (*paths.DATA.glob("*/"), *paths.REPORTS.glob("*/"))}
+    names = {folder.name.partition(".")[0] for folder in paths.DATA.glob("*/")}
     removed = [name for name in names.difference(datasets) if not (paths.DATA / name / paths.ORIGIN).exists()]
     abandoned = list[Path]()
     for target in (Target(stage, name) for name in removed for stage in STAGES):
         with suppress(InputError):
             if paths.manifest(target.folder).is_file() and foreign_files.require_none_in(target):
-                abandoned.append(target.folder)
+                abandoned += [target.folder, *page_links.find(target.dataset, target.stage)]
     return sorted([*abandoned, *filter(Path.is_file, map(paths.plotted_preview, removed))])

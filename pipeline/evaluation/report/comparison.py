@@ -3,7 +3,7 @@
 import json
 import re
 import textwrap
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import chain
 from pathlib import Path
@@ -204,9 +204,9 @@ def _write_csv(file: Path, text: str) -> None:
     file.write_text(text, encoding="ascii" if text.isascii() else "utf-8-sig", newline="")
 
 
-def written_files(out: Path, others: Iterable[str] = ()) -> list[str] | None:
+def written_files(out: Path) -> list[str] | None:
     """Returns the files of the comparison in a folder, or None if it has none."""
-    return page.written_files(out, r"\d+ (experiments|methods) side by side", [*FILES, *others])
+    return page.written_files(out, r"\d+ (experiments|methods) side by side", FILES)
 
 
 def _escape_cell(cell: str) -> object:

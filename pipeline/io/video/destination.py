@@ -8,7 +8,7 @@ import av
 from PIL import Image
 
 from pipeline.errors import InputError
-from pipeline.io import outputs
+from pipeline.io import git_ignore, outputs
 from pipeline.io.video.encoding import EDITED, GENERATED
 
 ANIMATIONS = (".gif", ".webp")
@@ -20,7 +20,10 @@ ANIMATION_TAGS = {
 
 
 def require_writable(option: str, out: Path, endings: tuple[str, ...], inputs: Iterable[Path]) -> None:
-    """Raises InputError if `out` has another ending, is in no folder, or would replace an input or a foreign file."""
+    """Raises InputError if `out` has another ending, is in no folder, or would replace an input or a foreign file.
+
+    Otherwise, it makes git ignore `out`.
+    """
     if out.is_dir() or not out.parent.is_dir():
         raise InputError(f"{option}: {out} must be a file in an existing folder")
     if out.suffix.lower() not in endings:
@@ -29,6 +32,7 @@ def require_writable(option: str, out: Path, endings: tuple[str, ...], inputs: I
     outputs.require_outside_stages(out)
     if out.exists() and out.stat().st_size and not _is_own(out):
         raise InputError(f"{option}: {out} would be replaced, but vid2vid has not written it: choose another name")
+    git_ignore.exclude([out])
 
 
 def _is_own(file: Path) -> bool:

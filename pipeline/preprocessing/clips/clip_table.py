@@ -68,7 +68,7 @@ def describe(dataset: str) -> str:
             "Share of each class in the pixels of the dataset:",
             shares.to_string(na_rep="", float_format="%.4f"),
         ]
-    quality = paths.stage(dataset, "quality_page") / "index.html"
+    quality = paths.page(dataset, "quality_page") / "index.html"
     if quality.is_file():
         lines += ["", f"Quality of the maps, clip by clip: {quality}"]
     return "\n".join(lines)

@@ -21,4 +21,4 @@ def is_quality_page_stale(dataset: str) -> bool:
 
 
 def _page(dataset: str) -> Path:
-    return paths.stage(dataset, "quality_page") / "index.html"
+    return paths.page(dataset, "quality_page") / "index.html"

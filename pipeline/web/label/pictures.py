@@ -87,7 +87,7 @@ def save(pictures: Pictures, folder: Path) -> None:
     colours = palette.paint(np.arange(256, dtype=np.uint8)[None])
     maps = np.stack([new_ids[pictures.label], new_ids[pictures.initial], pictures.is_drawn], axis=-1)
     replaced: list[Path] = []
-    with outputs.writing_folder(folder, lambda _: replaced) as new:
+    with outputs.writing_folder(folder, lambda _: replaced, in_git=True) as new:
         for name in ("images", "labels", STROKES):
             (new / name).mkdir(parents=True)
         for name, rgb, channels in zip(_file_names(pictures.rgb, folder), pictures.rgb, maps, strict=True):

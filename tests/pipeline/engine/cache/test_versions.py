@@ -15,6 +15,7 @@ from pipeline.engine.dry_run import DryRun
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError
+from pipeline.io import page_links
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.preprocessing.dataset.finished import FinishedDataset
@@ -128,13 +129,14 @@ def test_prune_names_the_folders_of_removed_data_sets(capsys):
     for name in ("big", "fetched"):
         shutil.copytree("data/drive", f"data/{name}")
     Path("data/fetched", paths.ORIGIN).write_text("{}")
-    shutil.copytree("reports/drive", "reports/big.quality")
+    page_links.renew("big", "report")
     shutil.copytree("footage", "data/footage")
     shutil.rmtree("data/big/pose")
     shutil.copytree("footage", "data/big/pose")
     store_admin.prune()
     folders = " ".join(sorted(str(folder) for folder in Path("data/big").iterdir() if folder.name != "pose"))
-    assert capsys.readouterr().out.endswith(f"\n  rm -r {folders} reports/big.quality && vid2vid store prune\n")
+    links = " ".join(sorted(map(str, Path("reports/big").iterdir())))
+    assert capsys.readouterr().out.endswith(f"\n  rm -r {folders} {links} && vid2vid store prune\n")
     assert Path("data/big/clips/manifest.csv").is_file()
 
 
