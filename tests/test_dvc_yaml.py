@@ -61,7 +61,8 @@ def test_dvc_watches_all_that_it_did_in_an_earlier_release_except_the_machine(fi
     for name in old.keys() - {"scan"}:
         files, names = watched(old[name])
         assert watched(new[name]) == (files, names - {"machine.device", "machine.threads"} | {"versions.cache_keys"})
-        assert outputs(new[name]) == outputs(old[name])
+        moved = {str(paths.page(KEY, name)): str(paths.stage(KEY, name))} if name in paths.PAGES else {}
+        assert outputs(new[name]) == {moved.get(path, path) for path in outputs(old[name])}
 
 
 def test_the_checkout_has_the_inputs_of_a_project_and_watches_code_and_versions():

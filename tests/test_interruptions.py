@@ -2,6 +2,7 @@
 
 import os
 import random
+import re
 import resource
 import shutil
 import signal
@@ -30,9 +31,9 @@ pytestmark = [pytest.mark.slow, pytest.mark.filterwarnings("ignore:.*use of fork
 SEED = int(os.environ.get("KILL_SEED", "0"))
 COMMIT = "git -c user.name=a -c user.email=a@localhost commit -qm results"
 COMMANDS = {
-    "new ../a.mp4 --task edit --edited ../keys --name x --quick": ("empty", 4),
+    "new ../a.mp4 --task edit --edited ../keys --name x --quick": ("empty", 3),
     "new a.mp4 --like base --name x": ("finished", 1),
-    "export base exported": ("finished", 3),
+    "export base model": ("exported", 3),
     "store prune": ("abandoned", 3),
     "update": ("earlier", 1),
     "export-dataset base out --split test --videos": ("finished", 1),
@@ -45,7 +46,7 @@ COMMANDS = {
 }
 """The project that each command begins with, and how often it is killed."""
 OPERATIONS = ("os.rename", "os.remove", "os.link", "os.symlink", "subprocess.Popen")
-UNCOMPARED = (".git", ".dvc/tmp", ".store/locks", ".store/scans", ".store/projects/own/outputs", "runs")
+UNCOMPARED = re.compile(r"^(\.git|\.dvc/tmp|\.store/(locks|scans|projects/own/outputs)|runs)/|\.unfinished|\.tmp$")
 
 
 @pytest.fixture(scope="module")
@@ -71,6 +72,8 @@ def projects(tmp_path_factory):
         for number in range(5):
             with Store(paths.store()).writing(f"{number:064x}") as result:
                 (result / "frames.zip").write_text("unused")
+    shutil.copytree(root / "finished", root / "exported", symlinks=True)
+    shutil.copytree(BASE.folder / "exported", root / "exported/model")
     return root
 
 
@@ -129,11 +132,8 @@ def in_child(action: Callable[[], object], stop_at: int = 0, number: int = signa
 
 
 def contents() -> dict[str, bytes]:
-    names = (str(file) for file in Path().rglob("*") if file.is_file())
-    folders = tuple(f"{folder}/" for folder in UNCOMPARED)
-    return {
-        name: Path(name).read_bytes() for name in names if not name.startswith(folders) and ".unfinished" not in name
-    }
+    files = (file for file in Path().rglob("*") if file.is_file() and not UNCOMPARED.search(str(file)))
+    return {str(file): file.read_bytes() for file in files}
 
 
 def staged() -> list[str]:

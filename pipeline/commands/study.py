@@ -20,7 +20,6 @@ from pipeline.errors import InputError, format_names
 from pipeline.evaluation.report import page
 from pipeline.io import outputs, tables, video
 from pipeline.io.video import decoding, find_videos
-from pipeline.runtime.progress import notice
 
 CRF = 12
 """Of converted videos. A visible loss would count against their method."""
@@ -44,7 +43,7 @@ def make(folders: Sequence[Path], out: Path, seed: int, mturk: str | None) -> No
     for clip in clips:
         _require_same_length(*(videos[method][clip] for method in methods))
     if single := sorted(str(file) for files in videos.values() for clip, file in files.items() if clip not in clips):
-        notice(f"left out, because the other folder has no video of that name: {format_names(single)}")
+        print(f"left out, because the other folder has no video of that name: {format_names(single)}")
     pairs = random_pairs(clips, methods, seed)
     with outputs.writing_folder(out) as new:
         media = new / "page" / "media"
