@@ -15,9 +15,10 @@ from pipeline.__main__ import main
 from pipeline.errors import InputError
 from pipeline.inference.onnx.run_model import Model
 from pipeline.params.file import load
-from pipeline.project import machine, resolution
+from pipeline.project import add_dataset, machine, resolution
 from pipeline.project.recipes import BUDGETS
 from pipeline.project.resolution import Resolution
+from pipeline.tasks import TASKS
 from tests.conftest import PARAMS_TEXT, REPOSITORY, change_params
 from tests.support.pairs import colour, grey, new, run, save, save_splits
 
@@ -247,3 +248,13 @@ def test_a_labelled_street_is_generated_and_exported_at_its_resolution():
     main(["export", "mine", "shared"])
     assert not Path("shared/references.npz").exists() and "still" not in np.load("shared/example.npz")
     assert size_of_result("shared", 644, 322) == (322, 161)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("size", "is_advised"), [((96, 64), False), ((960, 640), True)])
+def test_480p_is_advised_only_if_the_footage_is_larger_than_the_clips(capsys, size, is_advised):
+    save("a.mp4", scaled(colour(0), *size))
+    new("--task edges --quick")
+    capsys.readouterr()
+    add_dataset._print_other_resolution("mine", Path("a.mp4"), TASKS["street"])
+    assert ("add --resolution 480p" in capsys.readouterr().out) == is_advised
