@@ -155,7 +155,7 @@ def run_and_report(target: Target, observer: Observer | None = None, *, is_check
         finally:
             run_log.collect()
         log.say(summary)
-        if not summary.failed and (page := target.folder / "index.html").is_file():
+        if not summary.failed and (page := paths.page(target.dataset, target.stage) / "index.html").is_file():
             log.say(f"open {page}")
         if summary.left_out:
             log.note(f"{target} has left out {with_unit(summary.left_out, 'clip')}", logging.WARNING)

@@ -254,7 +254,7 @@ def test_a_labelled_street_is_generated_and_exported_at_its_resolution():
 @pytest.mark.parametrize(("size", "is_advised"), [((96, 64), False), ((960, 640), True)])
 def test_480p_is_advised_only_if_the_footage_is_larger_than_the_clips(capsys, size, is_advised):
     save("a.mp4", scaled(colour(0), *size))
-    new("--task edges --quick")
+    new("--task edges --quick --resolution low")
     capsys.readouterr()
-    add_dataset._print_other_resolution("mine", Path("a.mp4"), TASKS["street"])
+    add_dataset._print_other_resolution("mine", Path("raw"), TASKS["street"])
     assert ("add --resolution 480p" in capsys.readouterr().out) == is_advised
