@@ -70,4 +70,4 @@ stages:
         - edited_code
         - versions.tables
       outs:
-      - reports/${key}.tables
+      - data/${key}/tables
