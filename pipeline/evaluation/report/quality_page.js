@@ -124,7 +124,7 @@ for (const [name, isShown] of filters) {
 
 show(page.clips);
 $("mark-shown").onclick = () => mark(shown, true);
-$("unmark-shown").onclick = () => mark(shown, false);
+$("unmark-shown").onclick = () => mark(shown.filter(clip => !isExcluded.has(clip.name)), false);
 $("copy").onclick = async () => {
   getSelection().selectAllChildren($("line")); // a page on another machine may have no access to the clipboard
   await navigator.clipboard?.writeText($("line").textContent);

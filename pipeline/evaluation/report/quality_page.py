@@ -68,7 +68,7 @@ class Flaw:
         """Formats a value. Returns an empty text if it was not measured in the clip."""
         if pd.isna(value):
             return ""
-        return f"{value:.1f}" if self.key.startswith("object") else f"{100 * value:.1f} %"
+        return f"{value:.1f} per 100 frames" if self.key.startswith("object") else f"{100 * value:.1f} %"
 
 
 def _draw_unsure_flow(files: Files, t: int) -> Pictures:
@@ -248,7 +248,7 @@ def _card(row: Row, flaws: list[Flaw], limits: dict[str, float | None]) -> dict[
     if row["flat_maps"]:
         problems["Nearly one level"] = row["flat_maps"]
     if row["stands_still"]:
-        problems["Stands still"] = f"its motion is {float(row['motion']):g}"
+        problems["Stands still"] = f"it moves by {float(row['motion']):g} % of its longer side per second"
     if row["copy_of"]:
         leak = "Repeats a training clip" if row["split"] == "test" else "Looks like a test clip"
         problems[leak if row["copy_of_split"] != row["split"] else "Looks like another video"] = row["copy_of"]

@@ -152,6 +152,8 @@ def test_a_data_set_without_optical_flow_is_reviewed_in_a_browser(chromium, caps
     tab.reload()
     assert "added" in tab.inner_text("#cards")
     assert tab.inner_text("#line") == 'dataset: {min_frames: 3, exclude: ["a_000000", "c_000000"]}'
+    tab.click("#unmark-shown")
+    assert tab.inner_text("#line") == 'dataset: {min_frames: 3, exclude: ["a_000000"]}'
     for name, frames in {"d": pan(5, seed=3), "dark": pan(5, seed=4) // 8}.items():
         write(name, frames)
         np.save(f"raw/{name}_depth.npy", depth)
@@ -163,6 +165,7 @@ def test_a_data_set_without_optical_flow_is_reviewed_in_a_browser(chromium, caps
     tab.reload()
     assert tab.locator(".author").all_text_contents() == ["written by say.py"] * 2
     assert "A guess." in tab.text_content("#cards") and "Models make things up" in tab.inner_text("header")
+    tab.click("#statistics summary")
     brightness = tab.locator(".statistic", has_text="brightness: drops 1 of the clips")
     assert brightness.locator(".limit").inner_text() == "min 0.2" and brightness.locator("figure").count() == 4
     assert "dark_000000" in brightness.locator("figure.dropped").inner_text()
