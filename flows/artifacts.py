@@ -6,7 +6,7 @@ from pathlib import Path
 
 from prefect.artifacts import create_link_artifact, create_table_artifact
 
-from flows import environment
+from flows import environment, reports_server
 from pipeline import paths
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
@@ -42,5 +42,6 @@ def show_results(target: Target) -> None:
 def show_link(artifact_key: str, text: str, folder: Path) -> None:
     """Links to the page in this folder on the reports server, or to the file if there is no such server."""
     page, server = folder / "index.html", environment.with_dotenv().get(environment.REPORTS_URL)
-    link = f"{server.rstrip('/')}/{page.relative_to(paths.REPORTS).as_posix()}" if server else page.absolute().as_uri()
+    name = reports_server.versioned_name(folder)
+    link = f"{server.rstrip('/')}/{name}/" if server else page.absolute().as_uri()
     create_link_artifact(link, text, artifact_key)

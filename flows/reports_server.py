@@ -1,21 +1,32 @@
-"""The web application that serves reports/. Starlette supports range requests, which browsers need for videos."""
+"""The web application that serves reports/. Starlette supports range requests, which browsers need for videos.
+
+The address of a page has its version: /NAME@VERSION/. So its videos, which load later, are of the same model.
+"""
 
 import base64
 import hmac
 import html
 import os
+import re
 from pathlib import Path
 from urllib.parse import quote
 
 from dvc.config import Config
 from starlette.applications import Starlette
 from starlette.requests import HTTPConnection, Request
-from starlette.responses import HTMLResponse, PlainTextResponse
+from starlette.responses import HTMLResponse, PlainTextResponse, RedirectResponse, Response
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 from starlette.types import ASGIApp, Receive, Scope, Send
 
 from pipeline import paths
+from pipeline.runtime import hashing
+
+VERSION_DIGITS = 12
+REPLACED = (
+    "<!DOCTYPE html><html lang=en><title>Replaced</title><h1>This page has been replaced</h1>"
+    '<p>A later run has changed or removed {name}. <a href="../{link}/">Open the current page</a>.</p></html>'
+)
 
 
 def application(password: str) -> ASGIApp:
@@ -31,6 +42,12 @@ def application(password: str) -> ASGIApp:
     return guarded
 
 
+def versioned_name(folder: Path) -> str:
+    """Returns NAME@VERSION for a folder of reports/. A page contains its cache key, so its hash covers its media."""
+    page = folder / "index.html"
+    return f"{folder.name}@{hashing.file_sha256(page)[:VERSION_DIGITS]}" if page.is_file() else folder.name
+
+
 def _has_password(request: HTTPConnection, password: str) -> bool:
     scheme, _, encoded = request.headers.get("authorization", "").partition(" ")
     try:
@@ -44,6 +61,19 @@ def _has_password(request: HTTPConnection, password: str) -> bool:
 
 class _ReportFiles(StaticFiles):
     """Follows symbolic links only within reports/, and into the store and DVC's cache."""
+
+    async def get_response(self, path: str, scope: Scope) -> Response:
+        folder, _, file = path.partition("/")
+        name = re.sub(f"@[0-9a-f]{{{VERSION_DIGITS}}}$", "", folder)
+        current = versioned_name(paths.REPORTS / name)
+        if folder not in (name, current):
+            response: Response = HTMLResponse(REPLACED.format(name=html.escape(name), link=quote(name)), 410)
+        elif folder != current and file in ("", "index.html"):
+            response = RedirectResponse(f"{'../' * scope['path'].count('/', 1)}{quote(current, '@')}/")
+        else:
+            response = await super().get_response(str(Path(name, file)), scope)
+        response.headers["Cache-Control"] = "no-cache"
+        return response
 
     def lookup_path(self, path: str) -> tuple[str, os.stat_result | None]:
         found, status = super().lookup_path(path)

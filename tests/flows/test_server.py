@@ -104,7 +104,7 @@ def test_reports_are_served_with_range_requests_for_videos(server: Server) -> No
     url = httpx.URL(server.url)
     url = url.copy_with(port=(url.port or 0) + 1)
     assert f'href="{DATASET}/"' in server.http.get(url).text
-    assert server.http.get(f"{url}/{DATASET}/").text == "scores"
+    assert server.http.get(f"{url}/{DATASET}/", follow_redirects=True).text == "scores"
     part = server.http.get(f"{url}/{DATASET}/video.mp4", headers={"Range": "bytes=10-19"})
     assert (part.status_code, part.content) == (206, bytes(range(10, 20)))
 
