@@ -14,7 +14,6 @@ import pandas as pd
 from PIL import Image
 from prefect import get_client
 from prefect.artifacts import create_markdown_artifact, create_progress_artifact
-from prefect.client.schemas.actions import ArtifactUpdate
 from prefect.exceptions import PrefectHTTPStatusError
 
 from flows import artifacts
@@ -59,8 +58,11 @@ class ProgressView:
         artifact, before = self._shown.get(key, (None, None))
         if artifact and before != (data, description):
             try:
-                update = ArtifactUpdate(data=data, description=description)
-                get_client(sync_client=True).update_artifact(artifact, update)
+                # `update_artifact` would also send the whole page as an event, and the database keeps all events.
+                update = {"data": data, "description": description}
+                get_client(sync_client=True).request(
+                    "PATCH", "/artifacts/{id}", path_params={"id": artifact}, json=update
+                )
             except PrefectHTTPStatusError:
                 artifact = None
         self._shown[key] = artifact or create(data, key, description), (data, description)

@@ -25,11 +25,15 @@ class Observer:
         self._run_cancelled = run_cancelled or Event()
         self.jobs: list[Job] = []
         self.finished: list[str] = []
-        """The names of the jobs that have ended."""
+        """The names of the jobs that have ended, except those that have failed."""
 
     def planned(self, jobs: list[Job]) -> None:
         """Is called with the jobs that will be computed."""
         self.jobs += jobs
+
+    def ended(self, outcome: Outcome) -> None:
+        if outcome.state != "failed" or outcome.is_bad_footage:
+            self.finished.append(outcome.name)
 
     def is_cancelled(self) -> bool:
         """Returns whether the stage is to end without its remaining jobs."""
@@ -51,7 +55,7 @@ def compute(
         waiting = {outcome.name: outcome.subjobs for outcome in outcomes if outcome.subjobs}
         ended |= {outcome.name: outcome for outcome in outcomes if not outcome.subjobs}
         for failure in _compute_subjobs(waiting, machine, observer):
-            observer.finished.append(failure.name)
+            observer.ended(failure)
             ended[failure.name] = failure
     return [ended[name] for name in sorted(ended)]
 
@@ -86,7 +90,7 @@ def _compute(
             outcomes.append(outcome)
             if outcome.subjobs:
                 continue
-            observer.finished.append(outcome.name)
+            observer.ended(outcome)
             if outcome.trace:
                 _write_traceback(tracebacks, outcome)
             num_bad += outcome.is_bad_footage
