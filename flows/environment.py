@@ -31,6 +31,8 @@ REPORTS_URL = "V2V_REPORTS_URL"
 SERVER_PASSWORD, CLIENT_PASSWORD = "PREFECT_SERVER_API_AUTH_STRING", "PREFECT_API_AUTH_STRING"
 """USER:PASSWORD, which the server requires, and which clients send."""
 
+PROFILES = "PREFECT_PROFILES_PATH"
+
 THIS_MACHINE = ("127.0.0.1", "localhost")
 
 TAG = "vid2vid"
@@ -54,7 +56,13 @@ QUIET = {
 
 def disable_telemetry() -> None:
     """Applies QUIET to this process. Prefect reads its settings when it is imported."""
-    os.environ.update({**QUIET, **os.environ, **without_proxy()})
+    os.environ.update({**_quiet(), **without_proxy()})
+
+
+def _quiet() -> dict[str, str]:
+    """Returns QUIET, with the values of .env and of the environment where these have one."""
+    chosen = with_dotenv()
+    return {name: default if (value := chosen.get(name)) is None else value for name, default in QUIET.items()}
 
 
 def without_proxy() -> dict[str, str]:
@@ -76,7 +84,7 @@ def variables(**more: str) -> dict[str, str]:
     # Otherwise `python -m` would find a folder `models` or `pipeline` of the user's project instead of the installed
     # packages.
     safe_path = {} if Path.cwd() == paths.CHECKOUT else {"PYTHONSAFEPATH": "1"}
-    return {**QUIET, **inherited, "PATH": path, **safe_path, **without_proxy(), **more}
+    return {**_quiet(), **inherited, "PATH": path, **safe_path, **without_proxy(), **more}
 
 
 def api_urls() -> list[str]:
@@ -91,17 +99,26 @@ def configured(variable: str, key: str) -> list[str]:
     is imported, and that would add seconds to every stage.
     """
     variables = with_dotenv()
-    home = Path(os.environ.get("PREFECT_HOME", "~/.prefect")).expanduser()
-    files = [_toml(Path("prefect.toml")), _toml(Path("pyproject.toml")).get("tool", {}).get("prefect", {})]
-    places = [variables.get("PREFECT_PROFILES_PATH"), *(file.get("profiles_path") for file in files)]
     try:
-        profiles = _toml(Path(next(filter(None, places), home / "profiles.toml")))
+        profiles = _toml(profiles_path())
     except InputError as problem:  # Prefect, too, only warns
         notice(f"warning: {problem}")
         profiles = {}
     profile = profiles.get("profiles", {}).get(os.environ.get("PREFECT_PROFILE") or profiles.get("active"), {})
+    files = _settings_files()
     in_files = [reduce(lambda table, name: (table or {}).get(name), key.split("."), file) for file in files]
     return [str(value) for value in (variables.get(variable), *in_files, profile.get(variable)) if value is not None]
+
+
+def profiles_path() -> Path:
+    """Returns the file that `prefect config set` writes."""
+    home = Path(os.environ.get("PREFECT_HOME", "~/.prefect")).expanduser()
+    places = [with_dotenv().get(PROFILES), *(file.get("profiles_path") for file in _settings_files())]
+    return Path(next(filter(None, places), home / "profiles.toml"))
+
+
+def _settings_files() -> list[Any]:
+    return [_toml(Path("prefect.toml")), _toml(Path("pyproject.toml")).get("tool", {}).get("prefect", {})]
 
 
 def with_dotenv() -> dict[str, str | None]:

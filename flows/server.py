@@ -130,6 +130,7 @@ def _prefect_server(port: int, host: str, password: str) -> Iterator[None]:
         _enable_plugin()
         home = Path(os.environ.get("PREFECT_HOME", own_server.FOLDER)).expanduser().resolve()
         home.mkdir(0o700, parents=True, exist_ok=True)
+        os.environ[environment.PROFILES] = str(environment.profiles_path().resolve())  # it does not move with the home
         os.environ.update(
             _server_defaults(port), PREFECT_HOME=str(home), **{SERVER_PASSWORD: password, CLIENT_PASSWORD: password}
         )
@@ -155,6 +156,8 @@ def _server_defaults(port: int) -> dict[str, str]:
         "server.concurrency.lease_storage": "prefect.server.concurrency.lease_storage.filesystem",
         # By default, missed heartbeats are forgotten after a minute, so a run that ends in an outage stays Running.
         "server.events.expired_bucket_buffer": "P30D",
+        # By default, a run fails if its pause ends while the server is down. The runner resumes it instead.
+        "server.services.pause_expirations.enabled": "false",
     }
     if environment.configured("PREFECT_SERVER_CORS_ALLOWED_ORIGINS", "server.api.cors_allowed_origins"):  # older name
         del defaults["server.api.cors_allowed_origins"]

@@ -8,15 +8,17 @@ import subprocess
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 from threading import Thread
+from unittest.mock import Mock
 
 import httpx
 import pytest
 from prefect.events.clients import PrefectEventsClient
-from prefect.settings import temporary_settings
+from prefect.settings import Settings, temporary_settings
 from websockets import WebSocketException
 from websockets.sync.client import connect
 
 from flows import connection, environment, own_server
+from flows import server as serving
 from flows.environment import API_URL, CLIENT_PASSWORD, DEFAULT_API_URL
 from pipeline.project.create import PREFECT_CONFIG
 from tests.at_start import fork_server
@@ -75,6 +77,19 @@ def test_the_password_is_random_private_and_ignored_by_git(here):
     assert b".prefect" not in subprocess.check_output(["git", "status", "--short"])
     own_server.PASSWORD.unlink()
     assert own_server.password() != first
+
+
+def test_the_server_gets_the_settings_of_the_profile_and_of_dotenv(here, tmp_path, monkeypatch):
+    os.environ["HOME"] = os.environ.pop("PREFECT_HOME") + "/user"
+    Path("user/.prefect").mkdir(parents=True)
+    profile = 'active = "a"\n[profiles.a]\nPREFECT_SERVER_API_CORS_ALLOWED_ORIGINS = "https://lab.example"'
+    Path("user/.prefect/profiles.toml").write_text(profile)
+    Path(".env").write_text("PREFECT_UI_API_URL=/prefect/api")
+    os.environ.update(environment.variables(**{API_URL: OWN[API_URL]}))
+    monkeypatch.setattr(serving, "_ServerProcess", Mock())
+    with serving._prefect_server(1, "127.0.0.1", "a:dummy"):
+        settings = Settings().server
+    assert (settings.api.cors_allowed_origins, settings.ui.api_url) == ("https://lab.example", "/prefect/api")
 
 
 def test_an_unknown_server_at_the_default_address_is_not_contacted(here, other_server, monkeypatch):
