@@ -70,7 +70,7 @@ def _run_as_flow(
             if isinstance(cause, KeyboardInterrupt | SystemExit | TerminationSignal):  # Prefect has failed to report it
                 raise cause from None
             problem = connection.describe_error(error)
-    if problem:
+    if problem and not (outcome.done() and outcome.exception()):
         progress.notice(f"{problem}: {title} continues", logging.WARNING)
     if outcome.done():
         outcome.result()

@@ -15,11 +15,13 @@ from typing import Any
 
 from prefect import Flow, State, flow
 from prefect.artifacts import create_table_artifact
+from prefect.context import FlowRunContext
+from prefect.exceptions import Pause
 from prefect.runtime import flow_run
-from prefect.states import Completed, Failed
+from prefect.states import Cancelled, Completed, Failed
 
 from flows import artifacts, driver, recomputing, run_queue, stage_locks, tasks
-from flows.logged_run import DRY_RUN, SUPERSEDED, TRIAL, logged
+from flows.logged_run import DRY_RUN, PAUSED, SUPERSEDED, TRIAL, logged
 from flows.reporter import Reporter
 from flows.scheduler import Scheduler
 from pipeline import paths
@@ -119,8 +121,10 @@ def run_up_to(stages: list[str], dataset: str, path: str | None, **options: Any)
     with reporter.reporting(OUTAGE_SECONDS), logged(dataset, command) as ending:
         try:
             state = _run(targets, Path(path) if path else None, reporter, **options)
-        except (InputError, KeyboardInterrupt, SystemExit) as error:
+        except (InputError, KeyboardInterrupt, SystemExit, Pause) as error:
             state = tasks.state_of_error(error)
+            if name := PAUSED if isinstance(error, Pause) else reporter.stopped_as:  # only the log gets this state
+                state = Cancelled(name=name, message=f"{name}; finished work is kept")
             log.write(logging.ERROR if state.is_failed() else logging.INFO, state.message, "stderr")
         ending.result = "Succeeded" if state.name in ("Completed", DRY_RUN, TRIAL) else str(state.name)
     return state
@@ -162,9 +166,15 @@ def _run(
             return _rehearse([target.stage for target in targets], dataset, reporter)
         if recompute:
             scheduled = flow_run.scheduled_start_time  # the same in all attempts, so that a retry resumes the stages
-            if flow_run.run_count <= 1 or not recomputing.is_saved(recompute, dataset, scheduled):
+            if _is_first_attempt() or not recomputing.is_saved(recompute, dataset, scheduled):
                 recomputing.save_request(recompute, targets, allow_training=allow_training, time=scheduled)
         return (_run_synced if sync else _run_stages)(targets, reporter, [], allow_training=allow_training)
+
+
+def _is_first_attempt() -> bool:
+    """`run_count` does not tell, because Resume does not raise it."""
+    context = FlowRunContext.get()
+    return not (context and context.flow_run and context.flow_run.total_run_time)
 
 
 def _run_synced(targets: list[Target], reporter: Reporter, last: list[Any], *, allow_training: bool) -> State[Any]:

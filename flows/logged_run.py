@@ -31,6 +31,7 @@ TRIAL = "Trial"
 """States of a deployment's dry run and trial. They trigger no deployment either."""
 CACHED, LEFT_OUT = "Cached", "ClipsLeftOut"
 """States of a stage that has computed nothing, and of one whose output lacks some clips."""
+PAUSED = "Paused"
 MAX_NAME = 100
 SIGNAL_OF_STATUS: dict[object, signal.Signals] = {128 + number: number for number in (signal.SIGTERM, signal.SIGHUP)}
 """During a run, these signals raise SystemExit with this status."""
@@ -69,6 +70,9 @@ def logged(name: str, command: str = "", leader: psutil.Process | None = None) -
             log.note(problem or traceback.format_exc(), logging.ERROR)
             if problem and run_log.has_begun:  # it is printed later, and the name of the log must come after it
                 raise InputError(f"{problem}\n{run_log.summary()}") from None
+            raise
+        except BaseException:  # such as a signal of Prefect
+            ending.result = "Interrupted"
             raise
         finally:
             run_log.collect()

@@ -11,6 +11,7 @@ import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from itertools import count
 from pathlib import Path
 from typing import Any, cast
@@ -20,13 +21,14 @@ from prefect import Flow
 from prefect.client.orchestration import get_client
 from prefect.client.schemas.filters import (
     DeploymentFilter,
-    DeploymentFilterName,
     FlowFilter,
     FlowFilterName,
     FlowRunFilter,
     TaskRunFilter,
 )
 from prefect.client.schemas.objects import StateType
+from prefect.client.schemas.responses import DeploymentResponse
+from prefect.client.schemas.sorting import DeploymentSort
 from prefect.deployments.runner import DeploymentApplyError, RunnerDeployment
 from prefect.events.actions import ChangeFlowRunState
 from prefect.events.schemas.automations import AutomationCore, EventTrigger, Posture
@@ -38,6 +40,7 @@ from prefect.utilities.annotations import freeze
 from flows import connection, environment
 from flows.deployments import evaluate, preprocess, train
 from flows.logged_run import CACHED, DRY_RUN, LEFT_OUT, SUPERSEDED, TRIAL
+from flows.reporter import STOPPED
 from flows.runner import ProjectRunner
 from flows.stage_locks import DVC_TMP
 from pipeline import paths
@@ -56,7 +59,7 @@ STOPPED_RUNS = DVC_TMP / "vid2vid-stopped-runs"
 HEARTBEAT = "prefect.flow-run.heartbeat"
 OWNER = "Runs in `{}` on `{}`."
 """Ends the description of a deployment, with the project's folder and the host."""
-UPDATED_FIELDS = {"name", "flow_name", "entrypoint", "version", "parameters", "tags", "description"}
+UPDATED_FIELDS = {"name", "flow_name", "entrypoint", "version", "parameters", "tags", "description", "paused"}
 """What a restart writes to a stored deployment. All else, such as schedules and limits, belongs to the users."""
 FINAL_STATES = ("Completed", CACHED, LEFT_OUT, SUPERSEDED, DRY_RUN, TRIAL, "Failed", "Cancelled", "Crashed")
 
@@ -65,7 +68,7 @@ CRASH_DETECTION = AutomationCore(
     description="A killed process cannot report its end: after 90 seconds without a heartbeat, its run has crashed.",
     trigger=EventTrigger(
         after={HEARTBEAT, "prefect.flow-run.Submitting"},  # a run may be killed before its first heartbeat
-        expect={HEARTBEAT, *(f"prefect.flow-run.{state}" for state in FINAL_STATES)},
+        expect={HEARTBEAT, STOPPED, *(f"prefect.flow-run.{state}" for state in FINAL_STATES)},
         match={"prefect.resource.id": "prefect.flow-run.*"},
         # other flows may send fewer heartbeats
         match_related={"prefect.resource.id": f"prefect.tag.{environment.TAG}"},
@@ -120,7 +123,12 @@ async def serve(names: DeploymentNaming, command: str) -> None:
 
 async def _add_crash_detection() -> None:
     async with get_client() as client:
-        if not await client.read_automations_by_name(CRASH_DETECTION.name):
+        stored = await client.read_automations_by_name(CRASH_DETECTION.name)
+        for automation in stored:
+            await client.update_automation(
+                automation.id, CRASH_DETECTION.model_copy(update={"enabled": automation.enabled})
+            )
+        if not stored:
             await client.create_automation(CRASH_DETECTION)
 
 
@@ -145,6 +153,16 @@ async def _end_killed_tasks() -> None:
             await client.set_task_run_state(task.id, Crashed(message="Its process was killed"))
 
 
+async def _read_deployments() -> list[DeploymentResponse]:
+    """Returns the deployments of our flows. One request returns at most 200."""
+    found: list[DeploymentResponse] = []
+    async with get_client() as client:
+        read = partial(client.read_deployments, flow_filter=OWN_FLOWS, sort=DeploymentSort.CREATED_DESC)
+        while page := await read(offset=len(found)):
+            found += page
+    return found
+
+
 def _wanted(all_params: Params) -> list[str]:
     return [*all_params.datasets(), *(name for name in PAPER_ENTRIES if name in all_params.catalog())]
 
@@ -153,7 +171,7 @@ async def _remove_unused(names: DeploymentNaming) -> list[str]:
     """Deletes the deployments of other datasets. Returns those that stay: with a schedule, parameters or runs."""
     all_params, others, kept = load(paths.PARAMS), {}, set()
     async with get_client() as client:
-        for one in await client.read_deployments(flow_filter=OWN_FLOWS):
+        for one in await _read_deployments():
             dataset = str(one.parameters.get("dataset"))
             is_own = _owner() in (one.description or "") or (not names.is_shared and dataset in all_params.catalog())
             if is_own and one.name == names.prefix + dataset and dataset not in _wanted(all_params):
@@ -184,10 +202,7 @@ async def _require_own(names: list[str]) -> None:
 
     Either project would get its runs. The error has the first such name: the user's datasets precede the catalog.
     """
-    async with get_client() as client:
-        deployments = await client.read_deployments(
-            flow_filter=OWN_FLOWS, deployment_filter=DeploymentFilter(name=DeploymentFilterName(any_=names))
-        )
+    deployments = [deployment for deployment in await _read_deployments() if deployment.name in names]
     for deployment in sorted(deployments, key=lambda deployment: names.index(deployment.name)):
         if _owner() not in (deployment.description or ""):
             raise InputError(
@@ -240,6 +255,7 @@ async def _keep_edits(deployment: RunnerDeployment) -> None:
             f"warning: {deployment.full_name} has a concurrency limit, so Prefect may end its runs while the server is "
             "down. Runs of one dataset take turns without it: remove it in the UI"
         )
+    deployment.paused = stored.paused
     deployment.parameters = stored.parameters | deployment.parameters
     deployment.tags = list(dict.fromkeys([*deployment.tags, *stored.tags]))
     if description := re.sub(OWNER.format(".*", ".*"), "", stored.description or "").strip():

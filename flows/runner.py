@@ -1,4 +1,4 @@
-"""Prefect's runner, changed to outlast outages, start the runs of a dataset in order, and stop all runs at once.
+"""Prefect's runner, changed to outlast outages, start the runs of a dataset in order, end pauses, and stop all runs.
 
 It uses private attributes, which is one reason why pyproject.toml pins Prefect's minor version.
 """
@@ -9,6 +9,7 @@ import tempfile
 import time
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from operator import attrgetter
 from pathlib import Path
@@ -16,16 +17,25 @@ from typing import Any
 from uuid import UUID
 
 import httpx
+from prefect import State
+from prefect.client.schemas.filters import FlowRunFilter
 from prefect.client.schemas.objects import FlowRun
+from prefect.exceptions import ObjectNotFound
 from prefect.runner import Runner
+from prefect.states import Scheduled
 
-from flows import connection, run_queue
+from flows import attempts, connection, environment, run_queue
 from pipeline.runtime import log
 
 STOP_SECONDS = 120.0
 """How long runs may take to save their state when the server stops. docs/systemd/vid2vid.service allows for it."""
 REPORT_SECONDS = 10.0
 """How long runs that have saved may then try to report their end."""
+RESUME_AHEAD = timedelta(seconds=6)
+"""A pause ends this long before its timeout, after which Prefect would fail the run."""
+PAUSED_RUNS = FlowRunFilter.model_validate(
+    {"tags": {"all_": [environment.TAG]}, "deployment_id": {"is_null_": False}, "state": {"type": {"any_": ["PAUSED"]}}}
+)
 
 
 class ProjectRunner(Runner):
@@ -75,6 +85,7 @@ class ProjectRunner(Runner):
     async def _poll(self, get_runs: Callable[[], Awaitable[list[FlowRun]]]) -> list[FlowRun]:
         """Returns no runs during an outage. After three failed polls, Prefect would exit and kill all runs."""
         try:
+            await self._end_pauses()
             runs = await get_runs()
         except httpx.HTTPError as error:
             if not connection.is_temporary(error):
@@ -86,6 +97,15 @@ class ProjectRunner(Runner):
             return []
         self._is_in_outage = False
         return [] if self.stopping else self._next_runs(runs)
+
+    async def _end_pauses(self) -> None:
+        """Resumes runs at the timeout of their pause, as the dialog in the UI promises."""
+        for run in await self._client.read_flow_runs(flow_run_filter=PAUSED_RUNS):
+            timeout = run.state.state_details.pause_timeout if run.state else None
+            if timeout and timeout < datetime.now(UTC) + RESUME_AHEAD:
+                resuming: State[Any] = Scheduled(name="Resuming", scheduled_time=timeout)
+                with suppress(ObjectNotFound):
+                    await self._client.set_flow_run_state(run.id, resuming, force=True)
 
     def _next_runs(self, runs: list[FlowRun]) -> list[FlowRun]:
         """Returns the earliest run of each queue in which no run is starting. The others stay scheduled."""
@@ -100,6 +120,8 @@ class ProjectRunner(Runner):
         queued = asyncio.create_task(_wait_until_queued(str(run.id)))
         queued.add_done_callback(lambda _: self._starting.discard(_queue_of(run)))
         try:
+            with suppress(httpx.HTTPError):  # the run does the same, but the UI may see it Running just before
+                await asyncio.to_thread(attempts.show_start, run.id)
             await submit(run, *arguments)
         finally:
             queued.cancel()

@@ -8,6 +8,7 @@ trigger:
   after: [prefect.flow-run.Submitting, prefect.flow-run.heartbeat]
   expect:
     - prefect.flow-run.heartbeat
+    - vid2vid.stopped  # a paused or deleted run has ended its process
     - prefect.flow-run.Completed
     - prefect.flow-run.Cached
     - prefect.flow-run.ClipsLeftOut

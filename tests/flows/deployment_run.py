@@ -10,7 +10,6 @@ from prefect.client.orchestration import get_client
 from prefect.client.schemas.filters import ArtifactFilter, LogFilter, TaskRunFilter
 from prefect.client.schemas.objects import Artifact, FlowRun, State, TaskRun
 from prefect.client.schemas.sorting import FlowRunSort
-from prefect.deployments import run_deployment
 
 from tests.flows.tiny_project import DATASET, Project
 from tests.support.processes import wait_for
@@ -35,9 +34,10 @@ class Run:
         return self.state()
 
     def tasks(self) -> dict[str, TaskRun]:
+        """The last task of each stage."""
         with get_client(sync_client=True) as client:
             tasks = client.read_task_runs(task_run_filter=TaskRunFilter(flow_run_id={"any_": [self.id]}))
-        return {task.name: task for task in tasks}
+        return {task.name: task for task in sorted(tasks, key=lambda task: task.created) if task.name != "start"}
 
     def states(self) -> dict[str, str | None]:
         return {name: task.state_name for name, task in self.tasks().items()}
@@ -51,6 +51,7 @@ class Run:
         with get_client(sync_client=True) as client:
             nodes = dict(client.request("GET", f"/flow_runs/{self.id}/graph-v2").json()["nodes"])
         assert all(node["kind"] == "task-run" for node in nodes.values())
+        nodes = {key: node for key, node in nodes.items() if node["label"] != "start"}
         return {node["label"]: {nodes[parent["id"]]["label"] for parent in node["parents"]} for node in nodes.values()}
 
     def logs(self, task: str = "") -> list[tuple[int, str]]:
@@ -74,9 +75,9 @@ class Run:
 
 
 def start(flow: str = "preprocess", **parameters: object) -> Run:
-    run = run_deployment(f"{flow}/{DATASET}", parameters=parameters, timeout=0)
-    assert isinstance(run, FlowRun)
-    return Run(run.id)
+    with get_client(sync_client=True) as client:
+        deployment = client.read_deployment_by_name(f"{flow}/{DATASET}")
+        return Run(client.create_flow_run_from_deployment(deployment.id, parameters=parameters).id)
 
 
 def newest(number: int = 1) -> list[FlowRun]:

@@ -18,7 +18,9 @@ from pipeline.runtime import torchrun
 def runner(tmp_path, monkeypatch):
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     monkeypatch.setattr(run_queue, "has_ticket", lambda _: False)
+    monkeypatch.setattr("flows.attempts.show_start", Mock())
     runner = ProjectRunner(query_seconds=1)
+    runner._end_pauses = AsyncMock()
     runner._process_manager = SimpleNamespace(_process_map={})
     return runner
 

@@ -142,6 +142,7 @@ def test_a_server_on_postgresql_survives_a_kill_and_an_outage_and_stops_its_runs
     edits = {"parameters": stored.parameters | {"recompute": "clips"}, "tags": [*stored.tags, "nightly"]}
     edits |= {"description": f"Ask first.\n\n{stored.description}", "concurrency_limit": 2}
     client.request("PATCH", f"/deployments/{deployment}", json=edits)
+    client.pause_deployment(paused_deployment := client.read_deployment_by_name(f"train/{NOT_OF_PAPER}").id)
 
     obsolete = {"parameters": {"dataset": "old"}, "description": stored.description}
     client.create_deployment(stored.flow_id, "old", **obsolete)
@@ -156,9 +157,11 @@ def test_a_server_on_postgresql_survives_a_kill_and_an_outage_and_stops_its_runs
     assert_ended(children)
 
     project.variables["PREFECT_CLIENT_MAX_RETRIES"] = "0"  # its retries would hide a short outage
+    project.variables["PREFECT_SERVER_API_DEFAULT_LIMIT"] = "4"  # fewer than there are deployments
     serving, printed = serve()
+    assert client.read_deployment(paused_deployment).paused
     assert edited() == before and before[:4] == tuple(edits.values()) and len(before[4]) == 2
-    names = {deployment.name for deployment in client.read_deployments()}
+    names = {deployment.name for offset in range(0, 16, 4) for deployment in client.read_deployments(offset=offset)}
     assert names == {DATASET, IN_CATALOG, NOT_OF_PAPER, "nightly-old"}
     planned_runs = partial(client.read_flow_runs, deployment_filter=DeploymentFilter(id={"any_": [deployment]}))
     wait_for(planned_runs, 120)
