@@ -72,7 +72,7 @@ def test_the_page_lists_clips_above_a_limit_and_shows_the_worst_frames(page):
     line = re.search(r"exclude: \[.*?\]", text)
     assert line and YAML(typ="safe").load(line[0]) == {"exclude": ["flickers", "renamed <b>"]}
     assert "flickers 7.1 % · above the limit · frame 4" in text
-    assert "renamed <b> 28.6 · above the limit · frame 5: object 1 ends, object 9 begins" in text
+    assert "renamed <b> 28.6 per 100 frames · above the limit · frame 5: object 1 ends, object 9 begins" in text
     assert "123_000 12.5 % · frame 6: missing 6" in text
     picture = np.asarray(Image.open(page / "media" / "flickers.label_flicker.png"))
     before, label, marked = picture[1, 5, :3], picture[1, 34 + 5, :3], picture[:, 68:]
