@@ -55,7 +55,7 @@ from models.maps import halve_size
 from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.context import TrainingContext
-from pipeline.engine.checks import generator_file
+from pipeline.engine.checks import custom_networks
 from pipeline.params import yaml_file
 from pipeline.params.file import CATALOG, load
 from pipeline.params.networks import Appearance
@@ -131,7 +131,7 @@ def custom() -> Iterator[dict[str, Any]]:
             generator = p.generator.model_copy(update={"file": str(file), "multiple": 16})
             settings = p.model_copy(update={"generator": generator, "accumulate": batches})
             gpu.operations = 0
-            lines = generator_file.check(settings, generator_file.STAND_INS[0], (208, 120), "cuda")
+            lines = custom_networks.check(settings, custom_networks.STAND_INS[0], (208, 120), "cuda")
             yield {"lines": lines, "operations": gpu.operations}
 
 

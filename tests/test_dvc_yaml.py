@@ -60,7 +60,8 @@ def test_dvc_watches_all_that_it_did_in_an_earlier_release_except_the_machine(fi
     assert old.keys() == new.keys()
     for name in old.keys() - {"scan"}:
         files, names = watched(old[name])
-        assert watched(new[name]) == (files, names - {"machine.device", "machine.threads"} | {"versions.cache_keys"})
+        added = {"versions.cache_keys", *({"train", f"datasets.{KEY}.train"} if name == "tables" else ())}
+        assert watched(new[name]) == (files, names - {"machine.device", "machine.threads"} | added)
         moved = {str(paths.page(KEY, name)): str(paths.stage(KEY, name))} if name in paths.PAGES else {}
         assert outputs(new[name]) == {moved.get(path, path) for path in outputs(old[name])}
 
@@ -111,7 +112,7 @@ def test_the_main_scores_of_cityscapes_fit_a_terminal(project):
     create.create_if_missing()
     paths.main_scores("cityscapes").parent.mkdir()
     paths.main_scores("cityscapes").write_text("<<<<<<< HEAD\n")  # a merge conflict
-    model = dict.fromkeys((metric.key for metric in METRICS), 12.34567)
+    model = dict.fromkeys((metric.key for metric in METRICS), 12.34567) | {"dino_frechet": None}  # not asked for
     for stage, scores in {"evaluate": {"vid2vid": model}, "segmentation_scores": {"miou": 0.81235, "iou": {}}}.items():
         for dataset, content in {"cityscapes": scores, "unscored": {}}.items():
             paths.stage(dataset, stage).mkdir(parents=True)
@@ -120,6 +121,7 @@ def test_the_main_scores_of_cityscapes_fit_a_terminal(project):
             shutil.rmtree(paths.stage(dataset, stage))  # as in a clone that has not pulled it
     header, row = subprocess.check_output([sys.executable, "-m", "dvc", "metrics", "show"], text=True).splitlines()
     assert {"psnr", "video_fid", "segIoU"} < set(header.split()) and len(header) <= 120
+    assert "dino_frechet" in main_scores.MAIN_METRICS  # where it is asked for, the report judges by it
     assert row.startswith("metrics/cityscapes.json") and "0.81235" in row
 
 

@@ -32,6 +32,8 @@ MOVES = "moves.json"
 
 EarlierFiles = Callable[[Path], Iterable[str | Path] | None]
 """Returns the relative paths that the command has written to a folder, or None if that lacks its valid marker."""
+MOST_IGNORED = 30
+"""A new folder with more entries gets one rule of git, instead of one for each."""
 
 
 def require_outside_stages(out: Path) -> None:
@@ -95,7 +97,7 @@ def writing_folder(
         new.parent.mkdir()
         yield new
         if not in_git:
-            git_ignore.exclude(_topmost_new(new, target))
+            git_ignore.exclude(_paths_to_ignore(new, target))
         if not target.exists():
             move_finished(new, target)
             return
@@ -110,10 +112,16 @@ def writing_folder(
 
 
 def _topmost_new(new: Path, out: Path) -> list[Path]:
-    """Returns the fewest paths in `out` that cover the new files, but no file of the user."""
+    """Returns a few paths in `out` that cover the new files, but no file of the user."""
     if not (new.is_dir() and out.is_dir()):
         return [out]
     return [path for entry in new.iterdir() for path in _topmost_new(entry, out / entry.name)]
+
+
+def _paths_to_ignore(new: Path, out: Path) -> list[Path]:
+    """Covers a small folder by its entries, so that git shows what the user saves there later."""
+    names = os.listdir(new) if new.is_dir() and not out.exists() else []
+    return [out / name for name in names] if 0 < len(names) <= MOST_IGNORED else _topmost_new(new, out)
 
 
 @contextmanager

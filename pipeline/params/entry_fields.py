@@ -90,11 +90,12 @@ class Entry(Section):
 
         Unless `train_image_generator` is enabled, the generator is as wide and as deep as that of `train`.
         """
+        if method not in results.ON_PIX2PIX_HD:
+            return None
         own, video = self.train_image_generator, self.train.generator
         sizes = video.model_dump(include={"width", "downsamplings", "blocks"})
         alike = ImageGenerator(**sizes, local_blocks=video.fine_blocks * (video.scales > 1))
-        image = TrainImageGenerator(generator=own.generator if own.enabled else alike, learning_rate=own.learning_rate)
-        return image if method in results.ON_PIX2PIX_HD else None
+        return TrainImageGenerator(generator=own.generator if own.enabled else alike, learning_rate=own.learning_rate)
 
     def models_for(self, method: str, seed: int) -> list[str]:
         """Returns the stages whose trained models this method of the tables takes."""

@@ -99,7 +99,8 @@ def _unseen_clips(stage: Stage, dataset: str) -> set[str]:
 def adopt_unfinished(dataset: str, all_params: Params) -> None:
     """Moves saved states and phases to today's keys, and adopts the finished trainings of an unfinished stage."""
     entry = all_params.entry(dataset)
-    tables = entry.tables.model_copy(update={"methods": [*entry.tables.methods, "each_alone"]})  # once pix2pix_hd
+    # What was begun as pix2pix_hd is each_alone now, which the entry may not list.
+    tables = entry.tables.model_copy(update={"methods": [*entry.tables.methods, "each_alone"]})
     all_params = all_params.with_entry(dataset, entry.model_copy(update={"tables": tables}))
     for stage in (
         stage for stage in STAGES.values() if stage.has_checkpoints and not is_unused(stage.name, dataset, all_params)

@@ -15,15 +15,28 @@ def move(target: Target) -> None:
     """Moves the output, its entry in dvc.lock and its rule for git. Files of the user stay. It can be repeated."""
     page, lock = paths.page(target.dataset, target.stage), STAGES[target.stage].dvc_file.with_suffix(".lock")
     _replace_line(lock, f"    - path: {page}", f"    - path: {target.folder}\n")
+    unfinished = target.folder.with_name(f"{outputs.UNFINISHED}{target.stage}-move")
     if outputs.has_stage_manifest(page) and not paths.manifest(target.folder).is_file():
-        target.folder.parent.mkdir(parents=True, exist_ok=True)
+        unfinished.mkdir(parents=True, exist_ok=True)
         create.add_lines(target.folder.with_name(".gitignore"), (f"/{target.stage}",))  # DVC adds it only if current
         shutil.move(page.resolve(), target.folder)
-        while name := foreign_files.newest(target):
-            (page.resolve() / name).parent.mkdir(parents=True, exist_ok=True)
-            shutil.move(target.folder / name, page / name)
+    if unfinished.exists():
+        _return_foreign_files(target, page)
+        unfinished.rmdir()
     page_links.renew(target.dataset, target.stage)
     _replace_line(paths.REPORTS / ".gitignore", f"/{page.name}", "")
+
+
+def _return_foreign_files(target: Target, page: Path) -> None:
+    """Moves the user's files back. Those in a folder of the page, which becomes a link, go to FOLDER.own."""
+    while name := foreign_files.newest(target):
+        (page.resolve() / name).parent.mkdir(parents=True, exist_ok=True)
+        shutil.move(target.folder / name, page / name)
+    for folder in (folder for folder in page.glob("*/") if not folder.is_symlink()):
+        if any(map(Path.is_file, (target.folder / folder.name).rglob("*"))):
+            folder.rename(folder.with_name(f"{folder.name}.own"))
+        else:
+            shutil.rmtree(target.folder / folder.name, ignore_errors=True)
 
 
 def _replace_line(file: Path, old: str, new: str) -> None:

@@ -11,7 +11,7 @@ from textwrap import dedent
 from typing import Any
 
 from pipeline import paths
-from pipeline.engine.checks import generator_file
+from pipeline.engine.checks import custom_networks
 from pipeline.engine.checks.expected_maps import expected_kind
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
@@ -40,7 +40,7 @@ class GeneratorChoice:
             kind = expected_kind(dataset, load(paths.PARAMS).with_dataset(dataset, settings), STAGES)
         takes_reference = settings["train"].get("generator", {}).get("reference", False)
         try:
-            return generator_file.in_own_process(self.file, _inspect, self.file, kind, size, takes_reference)
+            return custom_networks.in_own_process(self.file, _inspect, self.file, kind, size, takes_reference)
         except InputError as error:
             if kind:
                 raise
@@ -58,7 +58,7 @@ def _inspect(file: Path, kind: MapKind | None, size: tuple[int, int], reference:
     from pipeline.inference.size_multiple import find_multiple
 
     options = literal_options(file)
-    generator = generator_file.with_possible_maps(
+    generator = custom_networks.with_possible_maps(
         lambda maps: CustomGenerator(file, maps.channels, options, reference=reference), kind
     )
     generator.multiple = multiple = find_multiple(generator, size) or 1

@@ -49,8 +49,8 @@ def is_new(losses: pd.DataFrame) -> bool:
 def describe(step: TrainingStep, p: params.Train) -> str:
     return (
         f"the training has collapsed by step {step.number}: its test frames are flat or saturated, and no better than "
-        f"one colour. Try a tenth of its learning rate, {step.phase.learning_rate * p.learning_rate_scale:g}, with "
-        f"train.learning_rate_scale: {p.learning_rate_scale / 10:g}. This step is saved: to resume anyway, run it again"
+        f"one colour. Lower the learning rates with train.learning_rate_scale: {p.learning_rate_scale / 10:g}, which "
+        "restarts all trainings of the dataset. This step is saved: to resume anyway, run it again"
     )
 
 
@@ -68,5 +68,5 @@ def remarks(losses: pd.DataFrame) -> list[str]:
 def _cycle(losses: pd.DataFrame, back: int) -> pd.DataFrame:
     """Returns the measurements of the last cycle, or of the one that is this many cycles before it."""
     table = losses.reindex(columns=["step", PSNR, FLAT_PSNR, COLLAPSED])
-    end = table["step"].max() - back * TEST_CYCLE
-    return table[table["step"].between(end - TEST_CYCLE + 1, end)].dropna()
+    end = max(table["step"], default=0) - back * TEST_CYCLE
+    return table.query(f"{end - TEST_CYCLE} < step <= {end}").dropna()

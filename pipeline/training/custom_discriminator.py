@@ -7,6 +7,7 @@ import torch
 from torch import Tensor
 
 from models.discriminator import DiscriminatorFeatures
+from models.losses import GAN_LOSSES, GanLoss
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError
@@ -21,7 +22,7 @@ STREAM = 1
 """Part of its seeds, so that it draws other random numbers than a custom generator."""
 
 
-class CustomDiscriminator(Adversary):
+class CustomAdversary(Adversary):
     optimizer_name = CUSTOM
 
     def __init__(self, p: params.Train, map_channels: int, devices: Devices) -> None:
@@ -41,6 +42,9 @@ class CustomDiscriminator(Adversary):
     def own_optimizer(self) -> tuple[torch.optim.Optimizer, Any] | None:
         return own_optimizer(self.module, self.file, self._seed)
 
+    def gan_loss(self, p: params.Train) -> GanLoss:
+        return GAN_LOSSES[p.gan]
+
     def judge(
         self, step_input: StepInput, fake: Generated, p: params.Train, features: PerceptualFeatures | None
     ) -> DiscriminatorOutput:
@@ -58,7 +62,7 @@ class CustomDiscriminator(Adversary):
             penalty = self.module.penalty(scores, real) if has_penalty else None
         if has_penalty and not (isinstance(penalty, Tensor) and penalty.ndim == 0):
             raise InputError(f"{self.file}: penalty must return a tensor with one number, not {describe(penalty)}")
-        return DiscriminatorOutput(of_fakes, of_real, penalty=None if penalty is None else penalty.float().to(real))
+        return DiscriminatorOutput(of_fakes, of_real, penalty=None if penalty is None else penalty.to(real))
 
     def _as_features(self, result: Any) -> DiscriminatorFeatures:
         scales = result if isinstance(result, list | tuple) else [result]

@@ -9,6 +9,7 @@ from torch import Tensor, nn
 
 from models.discriminator import DiscriminatorFeatures, MultiScaleDiscriminator, map_pyramid, square_crops, video_input
 from models.feature_discriminator import FrameDiscriminator, MotionDiscriminator
+from models.losses import GAN_LOSSES, GanLoss
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.training.batch import StepInput, flatten_time, generated_frames
@@ -52,6 +53,9 @@ class Adversary(nn.Module):
     optimizer_name = "discriminator"
     sees_features = False
     """Whether it shares the pass through the perceptual network with the perceptual loss."""
+
+    def gan_loss(self, p: params.Train) -> GanLoss:
+        return GAN_LOSSES["hinge" if p.discriminators_see == "features" else p.gan]
 
     def applies(self, step_input: StepInput, p: params.Train) -> bool:
         """Returns whether this step has anything for it to score."""

@@ -20,7 +20,6 @@ from torch import Tensor, nn
 
 from models.frame_generator import FrameGenerator
 from models.losses import (
-    GAN_LOSSES,
     discriminator_terms,
     generator_terms,
     perceptual_term,
@@ -188,8 +187,7 @@ def gan_losses(
     for_generator: Terms = {}
     for_discriminators: Terms = {}
     for name, output in outputs.items():
-        # With `features`, the built-in face discriminator has hinge, too.
-        gan = GAN_LOSSES["hinge" if p.discriminators_see == "features" and name != CUSTOM else p.gan]
+        gan = discriminators[name].gan_loss(p)
         own = discriminator_terms(output.fakes, output.real, gan)
         own |= {} if output.penalty is None else {"penalty": output.penalty * len(output.fakes)}
         for_generator |= _prefix_and_scale(name, generator_terms(output.fakes, output.real, gan), output.weight)

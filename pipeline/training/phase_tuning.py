@@ -50,6 +50,8 @@ class PhaseTuner:
         p, devices, windows = self.training.p, self.training.devices, self.training.part_of(numbers[0]).windows
         changes = {"checkpointing": self.training.settings_of(numbers[0]).checkpointing}
         settings = p.model_copy(update=changes | {"losses": {}, "custom_discriminator": None, "initial_weights": None})
+        if not p.has_built_in_discriminators:
+            settings = settings.with_phases(lambda _: {"discriminators": False})
         steps = partial(LateSteps, settings, windows.kind, window_size(p, windows.index), phase=phase)
         steps = partial(steps, max_frames=windows.median_frames, processes=devices.world_size, **self.networks)
         work, allowed = partial(take_steps, steps, devices.device), allowed_tuning(p, phase, devices.world_size)

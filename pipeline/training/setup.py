@@ -15,7 +15,7 @@ from pipeline.errors import InputError
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime.tuning import Tuning
 from pipeline.training import networks, own_losses
-from pipeline.training.custom_discriminator import CustomDiscriminator
+from pipeline.training.custom_discriminator import CustomAdversary
 from pipeline.training.devices import Devices
 from pipeline.training.discriminators import CUSTOM
 from pipeline.training.moving_average import MovingAverage
@@ -133,7 +133,7 @@ def _build_trainer(
     if discriminators:
         chosen["discriminator"] = torch.optim.Adam(discriminators.parameters(), betas=BETAS, fused=True), None
     if p.custom_discriminator:  # it keeps its memory layout, and its gradients are averaged after the backward pass
-        discriminators[CUSTOM] = custom = CustomDiscriminator(p, maps.channels, devices)
+        discriminators[CUSTOM] = custom = CustomAdversary(p, maps.channels, devices)
         chosen[CUSTOM] = _choose_optimizer(custom, torch.optim.Adam)
     return Trainer(
         generator=generator,
@@ -157,7 +157,7 @@ def reseed_custom_losses(p: params.Train, devices: Devices) -> None:
 
 
 def _choose_optimizer(
-    network: FrameGenerator | CustomDiscriminator, default: Any
+    network: FrameGenerator | CustomAdversary, default: Any
 ) -> tuple[torch.optim.Optimizer, OwnScheduler | None]:
     """Returns the network's own optimizer and scheduler, or else an optimizer of the class `default`."""
     if not (own := network.own_optimizer()):

@@ -5,7 +5,7 @@ import shutil
 from contextlib import chdir
 from dataclasses import replace
 from pathlib import Path
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import pytest
 from dvc.repo import Repo
@@ -15,7 +15,7 @@ from flows import driver, environment, recomputing, run, update
 from flows.dvc_records import Recorder
 from pipeline import params, paths
 from pipeline.__main__ import main
-from pipeline.engine.cache import adopted, stage_outputs
+from pipeline.engine.cache import adopted, foreign_files, stage_outputs
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError
@@ -343,7 +343,13 @@ def test_an_earlier_report_moves_and_no_command_of_dvc_deletes_the_notes_beside_
     before = page.read_bytes()
     notes.write_text("mine")
     Path("reports/.gitignore").write_text("/base\n")
-    assert update.run() == 0 and page.read_bytes() == before and not outdated("base", "report")
+    for name in ("drafts/a.txt", "media/b.txt"):
+        (page.parent / name).parent.mkdir(exist_ok=True)
+        (page.parent / name).write_text(name)
+    with patch.object(foreign_files, "newest", side_effect=KeyboardInterrupt), pytest.raises(KeyboardInterrupt):
+        update.run()
+    assert update.run() == 0 and page.read_bytes() == before
+    assert all((page.parent / name).is_file() for name in ("drafts/a.txt", "media.own/b.txt"))
     git = "git -c user.name=test -c user.email=test@example.invalid"
     sh(folder, "git add .", f"git rm -q --cached {notes}", f"{git} commit -qm Update", "git clone -q . ../clone")
     with Repo() as repository:

@@ -9,7 +9,7 @@ from importlib.util import find_spec
 from pathlib import Path
 
 from pipeline import params, paths, weights
-from pipeline.engine.checks import detector_classes, generator_file, initial_weights
+from pipeline.engine.checks import custom_networks, detector_classes, initial_weights
 from pipeline.engine.checks.parallel_training import training_processes, why_not_parallel
 from pipeline.engine.declaration import Stage
 from pipeline.engine.needed_weights import names_of_weights, section_names, weight_settings
@@ -118,7 +118,7 @@ def list_missing(
     if "train" in stages and entry.train.initial_weights:
         lines += initial_weights.problems(dataset, all_params, stages)
     if stages & {"train", "methods"} and tries_generator:
-        lines += generator_file.problems(dataset, all_params, stages)
+        lines += custom_networks.problems(dataset, all_params, stages)
     if stages & TRAININGS and entry.train.precision == "float16" and machine.device == "cpu":
         lines.append(f"datasets.{dataset}.train.precision: float16 needs a GPU, but machine.device is cpu: use float32")
     if stages & TRAININGS and entry.model_type in ("maps", "cut_out") and not entry.optical_flow.backend:

@@ -108,18 +108,24 @@ def _by_length(table: pd.DataFrame) -> Iterable[tuple[Any, pd.DataFrame]]:
 
 
 def _describe_networks(trained: Path, p: params.Train) -> str:
-    """Returns the width of a method's generator, and what its perceptual loss has in place of the paper's VGG19."""
+    """Returns the width of a method's generator, its perceptual network, and what custom code has trained it."""
     arguments = json.loads((paths.networks(trained) / "generator.json").read_text())["generator"]
     width = arguments.get("width") or arguments.get("options", {}).get("width")
-    has_perceptual = "perceptual" in pd.read_csv(paths.losses(trained), nrows=0)
-    perceptual = "VGG19" if p.vgg_weights else "MobileNetV2 for VGG19"
-    return ", ".join([f"width {width}"] * bool(width) + [perceptual if has_perceptual else "no perceptual loss"])
+    terms = [*pd.read_csv(paths.losses(trained), nrows=0)]
+    parts = [f"width {width}"] * bool(width)
+    if "perceptual" in terms:
+        parts.append("VGG19" if p.vgg_weights else "MobileNetV2 for VGG19")
+    if "custom_real" in terms:
+        parts.append("custom discriminator")
+    if any(term.endswith("_loss") for term in terms):
+        parts.append("custom loss")
+    return ", ".join(parts) or "no perceptual loss"
 
 
 def _is_paper_entry(p: params.Train, clip: RealClip) -> bool:
     """Returns whether the paper's figures apply: its generator and VGG19 were trained on Cityscapes."""
     is_cityscapes = clip.frames.attributes.get("source_kind") == "cityscapes"
-    return is_cityscapes and p.generator.architecture == "paper" and bool(p.vgg_weights)
+    return is_cityscapes and p.generator.architecture == "paper" and bool(p.vgg_weights) and not p.has_custom_objective
 
 
 def _as_latex(table: pd.DataFrame, length: str, test: dict[str, Any], settings: params.Tables) -> str:

@@ -16,7 +16,7 @@ from flows.run import run
 from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine.checkpoints import model_records
-from pipeline.engine.checks import generator_file
+from pipeline.engine.checks import custom_networks
 from pipeline.errors import InputError
 from pipeline.inference import private_files, provenance, segments
 from pipeline.inference.custom_generator import CustomGenerator
@@ -73,7 +73,7 @@ def use(file, **train):
 def check():
     """Returns the lines of the check, which runs in this process here."""
     p = load(paths.PARAMS).entry("smoke").train
-    return "\n".join(generator_file.check(p, MapKind(EdgeCondition()), (40, 24), "cpu"))
+    return "\n".join(custom_networks.check(p, MapKind(EdgeCondition()), (40, 24), "cpu"))
 
 
 @pytest.mark.parametrize(
@@ -334,6 +334,6 @@ def test_from_new_to_the_tables_and_an_exported_model(project, dry, monkeypatch,
 def test_a_cpu_checks_a_generator_in_float32(monkeypatch):
     all_params = load(REPOSITORY / "params.yaml")
     p = all_params.entry("smoke").train.model_copy(update={"precision": "bfloat16"})
-    monkeypatch.setattr(generator_file.determinism, "make_reproducible", lambda *_: None)
-    monkeypatch.setattr(generator_file, "check", lambda p, _kind, _size, device: [device, p.precision])
-    assert generator_file._check_reproducibly(p, None, (40, 24), all_params.machine) == ["cpu", "float32"]
+    monkeypatch.setattr(custom_networks.determinism, "make_reproducible", lambda *_: None)
+    arguments = lambda p, _kind, _size, device: [device, p.precision], p, None, (40, 24), all_params.machine
+    assert custom_networks._check_reproducibly(*arguments) == ["cpu", "float32"]

@@ -256,8 +256,10 @@ def test_inverted_masks_and_those_of_the_whole_frame_are_refused(project):
     visualize.save(Path("inverted_0.png"), ~bust)
     with pytest.raises(SystemExit, match="all_0.png covers the whole frame"):
         main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--remove", "all_0.png"])
-    with pytest.raises(SystemExit, match="inverted_0.png seems to be inverted"):
-        main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--blur", "inverted_0.png"])
+    visualize.save(Path("bars_0.png"), np.pad(~MASKS[3][12:-12], ((12, 12), (0, 0))))
+    for file in ("inverted_0.png", "bars_0.png"):
+        with pytest.raises(SystemExit, match=f"{file} seems to be inverted"):
+            main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--blur", file])
     main(["new", "shot.mp4", "--task", "edit", "--name", "shot", "--quick", "--blur", "bust_0.png"])
 
 

@@ -35,7 +35,7 @@ from vid2vid_apps.edit.page.preview import EditPreview
 from vid2vid_apps.edit.page.selection import ClickSelection
 from vid2vid_apps.edit.page.so_far import FollowedSoFar
 from vid2vid_apps.edit.paint.decal import Decal, Region
-from vid2vid_apps.edit.things.mask_files import read_things
+from vid2vid_apps.edit.things.mask_files import read_things, require_white_on_black
 
 Path2D = Annotated[list[Point], Field(min_length=1)]
 Width = Annotated[float, Field(gt=0, le=2000)]
@@ -310,8 +310,11 @@ class Changes:
             if thing is None:
                 thing = next(name for n in count(1) if not (files.things_folder / (name := f"thing-{n}")).exists())
                 step.things[thing] = {"do": "mask"}
-            elif mask.any():  # the user was wrong about this range, so none of it counts
+            elif mask.any():
                 settings = files.source().things[thing]
+                if settings.hides_footage:
+                    require_white_on_black({t: mask}, {t: files.new_file(Path(thing), t)})
+                # If the thing is in a range that was declared empty, none of that range counts.
                 kept = [[first, last] for first, last in settings.absent if not first <= self._numbers[t] <= last]
                 if kept != settings.absent:
                     step.things[thing] = settings.model_copy(update={"absent": kept}).as_settings()

@@ -3,6 +3,7 @@
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+import cv2
 import numpy as np
 
 from pipeline import params
@@ -15,7 +16,9 @@ from vid2vid_apps.edit.layers import frames_between
 from vid2vid_apps.edit.things.thing import MarkedThing
 
 INVERTED_BORDER, INVERTED_AREA = 0.6, 0.25
-"""A mask is taken for black on white if it covers more than these shares of the frame's border and of its area."""
+"""A mask is taken for black on white if it covers more than these shares of the image's border and of its area."""
+LEAST_IMAGE = 0.6
+"""A mask whose box has this share of the frame may be an inverted one inside black bars."""
 
 
 def read_things(
@@ -31,12 +34,8 @@ def read_things(
             raise InputError(
                 f"source.things names {name}, but {folder / name} has no mask: save one there, as in frame_0010.png"
             )
-        frames, *absent = (frames_between(ends, numbers) for ends in (thing.frames, *thing.absent))
-        if not (frames and all(absent)):
-            raise InputError(
-                f"source.things.{name}.{'absent' if frames else 'frames'} has a range with none of the frames, "
-                f"which are {numbers[0]} to {numbers[-1]}"
-            )
+        frames = _frames_of(thing.frames, numbers, f"{name}.frames")
+        absent = [_frames_of(ends, numbers, f"{name}.absent") for ends in thing.absent]
         by_frame = files_by_frame(own_files, recording)
         masks = read_masks(by_frame, recording.size)
         if thing.hides_footage:
@@ -57,10 +56,18 @@ def read_things(
     return things
 
 
+def _frames_of(ends: Sequence[int] | None, numbers: Sequence[int], setting: str) -> range:
+    if not (frames := frames_between(ends, numbers)):
+        raise InputError(f"source.things.{setting} has none of the frames, which are {numbers[0]} to {numbers[-1]}")
+    return frames
+
+
 def require_white_on_black(masks: Mapping[int, Mask], files: Mapping[int, Path]) -> None:
     """Raises InputError if a mask seems to be inverted. A blur would then hide all but the face."""
     for t, mask in masks.items():
-        border = np.concatenate([mask[0], mask[-1], mask[:, 0], mask[:, -1]])
+        left, top, width, height = cv2.boundingRect((mask > 127).view(np.uint8))
+        image = mask[top : top + height, left : left + width] if width * height > LEAST_IMAGE * mask.size else mask
+        border = np.concatenate([image[0], image[-1], image[:, 0], image[:, -1]])
         if (border > 127).mean() > INVERTED_BORDER and (mask > 127).mean() > INVERTED_AREA:
             raise InputError(
                 f"{files[t]} seems to be inverted, because it covers most of the frame's border: mark the thing "

@@ -53,7 +53,8 @@ class MarkedThing:
     def moved(self, offset: int, size: tuple[int, ...]) -> MarkedThing:
         """Returns the thing in a copy of its footage that has another start and size."""
         masks = {t + offset: resized(mask, size) for t, mask in self.masks.items()}
-        frames, *absent = (range(span.start + offset, span.stop + offset) for span in (self.frames, *self.absent))
+        frames = range(self.frames.start + offset, self.frames.stop + offset)
+        absent = [range(span.start + offset, span.stop + offset) for span in self.absent]
         return replace(self, masks=masks, frames=frames, absent=absent)
 
     def anchors(self, shot: range) -> Mapping[int, Mask]:
@@ -118,7 +119,8 @@ class FollowedThing:
         It is safe if its mask is sure, or if the user says that the thing is absent. The tracker cannot say that.
         """
         is_hiding = self.settings.hides_itself or self.settings.do == "blur"
-        if not is_hiding or t not in self.frames or t in self.absent:
+        fills_holes = self.settings.do == "remove" and bool(self.masks)  # from all frames of the shot
+        if not is_hiding or t in self.absent or not (t in self.frames or fills_holes):
             return False
         if (mask_track := self._track_at(t)) is None:
             return self.settings.hides_itself and not self.masks

@@ -159,6 +159,12 @@ def test_nothing_is_done_exactly_where_a_thing_is_absent(monkeypatch, settings):
     assert [t for t in range(LENGTH) if np.array_equal(made[t], FILMED[t])] == [5, 6]
 
 
+def test_a_removal_takes_no_background_from_unsure_frames(monkeypatch):
+    track_with(monkeypatch, {5: None})
+    with pytest.raises(InputError, match="in frames 5-7:"):
+        edited("remove", masks={0: MASKS[0]}, frames=range(3))
+
+
 def test_an_unsure_mask_spares_nothing_from_a_blur(monkeypatch):
     track_with(monkeypatch, {3: None, 4: None})
     with pytest.raises(InputError, match="in frames 5-7:"):

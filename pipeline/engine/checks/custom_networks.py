@@ -23,11 +23,13 @@ STAND_INS = [MapKind(ExtraMapCondition("stand_in", channels)) for channels in (3
 
 def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Iterator[str]:
     """Yields why the custom generator or discriminator cannot be trained. `stages`: those that will run."""
+    if torchrun.this_process().rank:  # all processes would use the first GPU
+        return
     entry = all_params.entry(dataset)
     p, discriminator = entry.train, entry.train.custom_discriminator
     checks = {"generator": (p.generator.file, check)} if p.generator.file else {}
     checks |= {"discriminator": (discriminator.file, check_discriminator)} if discriminator else {}
-    for network, (file, function) in () if torchrun.this_process().rank else checks.items():  # all would use one GPU
+    for network, (file, function) in checks.items():
         kind = expected_kind(dataset, all_params, stages)
         width, height = p.augmentation.crop or (entry.clips.width, entry.clips.height)
         try:
