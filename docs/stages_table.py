@@ -78,7 +78,7 @@ def _links(stages: Iterable[str]) -> str:
 
 
 def _outputs(stage: Stage) -> str:
-    folder = f"`{paths.page('NAME', stage.name)}/`"
+    folder = f"`{paths.stage('NAME', stage.name)}/`"
     files = [*stage.files, "metrics.json"] if stage.has_metrics else stage.files
     if not files:
         return folder

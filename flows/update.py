@@ -26,8 +26,6 @@ def run() -> int:
 
     Each step can be repeated. A dataset does not run until its results are adopted.
     """
-    for dataset in load(paths.PARAMS).datasets():
-        foreign_files.require_none(dataset)
     not_adopted = migrate()
     stage_files.declare_datasets()
     all_params = load(paths.PARAMS)
@@ -73,6 +71,8 @@ def migrate() -> set[Target]:
     all_params, with_results = load(paths.PARAMS), []
     for dataset, stage in product(all_params.datasets(), paths.PAGES):
         earlier_pages.move(Target(stage, dataset))
+    for dataset in all_params.datasets():
+        foreign_files.require_none(dataset)
     for dataset in all_params.datasets():
         with suppress(InputError):  # its next run reports a wrong entry
             with_results += [dataset] * versions.is_of_earlier_release(dataset, all_params)

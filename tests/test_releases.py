@@ -17,7 +17,7 @@ from safetensors.numpy import load_file
 
 import vid2vid
 from flows.run import run
-from pipeline import paths
+from pipeline import applications, paths
 from pipeline.commands.export_model import export
 from pipeline.context import StageContext
 from pipeline.engine.cache import stage_outputs
@@ -94,7 +94,8 @@ def test_an_update_computes_nothing_again(project, stored):
     assert set(expected[: expected.index(stored.last_stage) + 1]) <= set(stored.stages())
     all_params = open_copy(stored)
     stage_outputs.adopt_outputs(stored.name)
-    for stage in {"clips", *stored.unchanged_stages()}:
+    checked_again = applications.needs(stored.application, all_params.entry(stored.name).source).versions
+    for stage in {"clips", *stored.unchanged_stages()} - checked_again.keys():
         keys = {job.key for job in jobs(stage, stored, all_params)}
         assert keys == set(stage_outputs.keys_in(paths.stage(stored.name, stage))), stage
 

@@ -116,9 +116,9 @@ def test_the_model_of_another_commit_is_not_adopted():
 
 def test_dvc_finds_nothing_to_do_and_a_raised_version_replaces_no_model(folder, monkeypatch, capsys):
     in_project(BASE)
-    assert update.run() == 0 and "would run again" not in capsys.readouterr().out
+    assert update.run() == 0 and re.findall(r"(\w+)@base would run", capsys.readouterr().out) == ["report"]
     assert "keep_older" not in (text := paths.PARAMS.read_text()) and "ema_debias" not in text
-    assert sh(folder, "dvc status report@base --with-deps").split() == ["scan@base:", "always", "changed"]
+    assert sh(folder, "dvc status evaluate@base --with-deps").split() == ["scan@base:", "always", "changed"]
 
     monkeypatch.setitem(STAGES, "synthesize", replace(STAGES["synthesize"], version=5))
     assert update.run() == 0
@@ -342,7 +342,7 @@ def test_an_earlier_report_moves_and_no_command_of_dvc_deletes_the_notes_beside_
     page, notes = Path("reports/base/index.html"), Path("reports/base/notes.txt")
     before = page.read_bytes()
     notes.write_text("mine")
-    Path("reports/.gitignore").write_text("/base\n")
+    Path("reports/.gitignore").write_text("/base\n/base.preview.png\n")
     for name in ("drafts/a.txt", "media/b.txt"):
         (page.parent / name).parent.mkdir(exist_ok=True)
         (page.parent / name).write_text(name)

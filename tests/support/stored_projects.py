@@ -56,14 +56,14 @@ class Stored:
 
     def stages(self) -> list[str]:
         """Returns the stages that have run, including those that the dataset does not use."""
-        return [stage for stage in STAGES if paths.manifest(self.folder / paths.stage(self.name, stage)).is_file()]
+        return [stage for stage in STAGES if paths.manifest(self.folder / paths.page(self.name, stage)).is_file()]
 
     def version(self, stage: str) -> int:
         return versions_in(self.folder).get(stage, 1)
 
     def unchanged_stages(self) -> list[str]:
         """Returns the stages that have results, and still have the version that made them."""
-        used = [stage for stage in self.stages() if manifest.read(self.folder / paths.stage(self.name, stage))]
+        used = [stage for stage in self.stages() if manifest.read(self.folder / paths.page(self.name, stage))]
         return [stage for stage in used if STAGES[stage].version == self.version(stage)]
 
     def __str__(self) -> str:

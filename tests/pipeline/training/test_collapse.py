@@ -35,7 +35,7 @@ def test_a_collapsed_training_saves_and_stops_once(folder, monkeypatch):
         monkeypatch.setattr(module, "TEST_CYCLE", 5)
     monkeypatch.setattr(diagnostics, "MEASURE_EVERY", 5)
     settings = {"steps": 12, "discriminators": False, "log_every": 1, "save_every": 100, "learning_rate_scale": 1000}
-    with pytest.raises(Diverged, match="collapsed by step 5: .* train.learning_rate_scale: 100\\."):
+    with pytest.raises(Diverged, match="collapsed by step 5: .* train.learning_rate_scale: 100,"):
         folder.train("collapsed", **settings)
     assert folder.saved_step("collapsed") == 5
     out = folder.train("collapsed", **settings)
