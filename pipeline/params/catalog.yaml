@@ -285,7 +285,8 @@ catalog:
       discriminators_see: features
       generator: {flow_from_maps: true}
       weights: {temporal_warp: 10.0}   # 30 blurs the frames after such a short training
-      augmentation: {flip: 0.5}
+      augmentation: {flip: 0.5, scale_range: [1.0, 1.2]}   # 80 frames are soon learned by heart
+      ema_decay: 0.98
     tables: {methods: [vid2vid, pix2pix_hd, covst]}
 
   # Images in frames/SEQUENCE/*.png, and label images in labels/SEQUENCE/*.png for all or some of them.
