@@ -20,7 +20,7 @@ from tests.support.documents import DOCUMENTS, examples, save_model_of_edges_and
 NOT_IN_THE_CODE = re.compile(
     r"(backends|losses|generators|discriminators)/\w+\.py|.*/farneback\.py"  # files of the reader
     r"|get_video_params|init_data_params|update_models|pg_restore"  # names in other programs
-    r"|\w+_k|custom_(gan|fake|penalty|auc)"  # keys that the code puts together
+    r"|\w+_k|custom_(gan|fake|penalty|auc|share)"  # keys that the code puts together
 )
 
 

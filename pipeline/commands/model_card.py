@@ -73,6 +73,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "maps": " and ".join(kind.names()),
         "frames": sum(row["num_frames"] for row in seen),
         "seconds": sum(row["num_frames"] / float(Fraction(row["frames_per_second"])) for row in seen),
+        "needs_maps": bool(kind.palette) and not (folder / "segmentation_model").is_dir(),
         "has_generator": train.generator_steps > 0,
         "custom_file": getattr(model.generator.network, "file", Path()).name,
         "takes_reference": model.generator.network.takes_reference,

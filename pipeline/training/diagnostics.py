@@ -25,7 +25,7 @@ from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.params.phases import RefinerPhase
-from pipeline.training.discriminators import DiscriminatorOutput
+from pipeline.training.discriminators import CUSTOM, DiscriminatorOutput
 from pipeline.training.losses import Terms
 from pipeline.training.schedule import TrainingStep
 from pipeline.training.windows import Windows
@@ -170,7 +170,7 @@ def remarks(losses: pd.DataFrame, p: params.Train) -> list[str]:
         elif kind.endswith("_share") and values.max() < 0.01:
             sentences.append(
                 f"{which} did nothing: {values.iloc[-1]:.1%} of the generator's gradient came from it; "
-                "raise its train.weights."
+                f"raise {'train.custom_discriminator.weight' if name == f'{CUSTOM}_share' else 'its train.weights'}."
             )
     if "blend_sharpness" in measured and (sharpness := measured["blend_sharpness"].iloc[-1]) < 0.8:
         sentences.append(

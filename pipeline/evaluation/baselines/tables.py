@@ -4,7 +4,7 @@ import json
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import chain
+from itertools import chain, zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -23,7 +23,7 @@ from pipeline.evaluation.report.score_table import TableRow, as_latex, describe_
 from pipeline.evaluation.scoring import drop_unsuitable_metrics, score
 from pipeline.evaluation.seen_footage import SplitFacts, fair_test
 from pipeline.io import manifest
-from pipeline.params.metrics import METRICS, REAL, format_score
+from pipeline.params.metrics import METRICS, REAL
 from pipeline.preprocessing.conditions.maps import Maps
 
 
@@ -114,7 +114,7 @@ def _describe_networks(trained: Path, p: params.Train) -> str:
     terms = [*pd.read_csv(paths.losses(trained), nrows=0)]
     parts = [f"width {width}"] * bool(width)
     if "perceptual" in terms:
-        parts.append("VGG19" if p.vgg_weights else "MobileNetV2 for VGG19")
+        parts.append("VGG19" if p.vgg_weights else "MobileNetV2 instead of VGG19")
     if "custom_real" in terms:
         parts.append("custom discriminator")
     if any(term.endswith("_loss") for term in terms):
@@ -130,14 +130,13 @@ def _is_paper_entry(p: params.Train, clip: RealClip) -> bool:
 
 def _as_latex(table: pd.DataFrame, length: str, test: dict[str, Any], settings: params.Tables) -> str:
     rows = []
-    for row in score_rows(table.to_dict("records"), ranked=True):
-        assert row.metric
-        deviations = (rf" $\pm$ {x:.{row.decimals}f}" if x == x else "" for x in table[f"{row.metric.key}_std"])
-        rows.append(replace(row, cells=[cell + text for cell, text in zip(row.cells, deviations, strict=True)]))
+    for row in _rows(table):
+        cells = (f"{cell} {below}".strip() for cell, below in zip_longest(row.cells, row.uncertainties, fillvalue=""))
+        rows.append(replace(row, cells=[cell.replace("±", r"$\pm$") for cell in cells], uncertainties=()))
     labels = [f"{METHODS[row['method']].label} ({row['networks']})" for row in table.to_dict("records")]
     caption = f"Scores of {test['frames']:,} frames in {with_unit(test['clips'], 'clip')} of {table['footage'].iloc[0]}"
     seeds = f": mean and standard deviation of {len(settings.seeds)} seeds" * (len(settings.seeds) > 1)
-    return as_latex(labels, rows, f"{caption}{seeds}.", label=f"methods-{length}")
+    return as_latex(labels, rows, f"{caption}{seeds}. For sharpness, 1 is best.", label=f"methods-{length}")
 
 
 def _page_tables(table: pd.DataFrame, predictions: pd.DataFrame) -> dict[str, Any]:
@@ -153,13 +152,12 @@ def _page_tables(table: pd.DataFrame, predictions: pd.DataFrame) -> dict[str, An
 
 
 def _rows(table: pd.DataFrame) -> list[TableRow]:
-    """Returns the rows for the page. With several seeds, they have standard deviations."""
+    """Returns a row for each metric. With several seeds, it has standard deviations."""
     rows = []
-    for row in score_rows(table.to_dict("records")):
+    for row in score_rows(table.to_dict("records"), ranked=True):
         assert row.metric
-        deviations = table[f"{row.metric.key}_std"]
-        below = [f"± {format_score(value, digits=1)}" for value in deviations]
-        rows.append(replace(row, uncertainties=below if deviations.notna().any() else ()))
+        below = [f"± {value:.{row.decimals}f}" if pd.notna(value) else "" for value in table[f"{row.metric.key}_std"]]
+        rows.append(replace(row, uncertainties=below if any(below) else ()))
     return rows
 
 

@@ -22,7 +22,7 @@ from pipeline.evaluation.report.score_table import WIDTH, TableRow, as_latex, as
 from pipeline.inference.provenance import flat_settings
 from pipeline.io.tables import escape_formula
 from pipeline.io.training_status import MAX_POINTS
-from pipeline.params.metrics import BY_KEY, MIN_GROUPS, REAL, TRAINING_FOOTAGE, method_labels
+from pipeline.params.metrics import MIN_GROUPS, REAL, TRAINING_FOOTAGE, method_labels
 from pipeline.training.diagnostics import TEST_LOSS, TEST_WINDOWS
 
 TABLE, LATEX, CLIP_SCORES = FILES = "comparison.csv", "comparison.tex", "clip_scores.csv"
@@ -179,8 +179,6 @@ def _notes(methods: Sequence[ComparedMethod], rows: list[TableRow], test: dict[s
         notes += [
             f"{row.metric.label} is not a mean, and has no interval." for row in rows if row.metric and row.metric.pool
         ]
-    if any(row.metric is BY_KEY["resnet_distance"] for row in rows):
-        notes.append("The metric named distance compares ResNet-50 features.")
     notes += [f"For {row.name}, 1 is best." for row in rows if row.metric and row.metric.better == "near 1"]
     for metric in (row.metric for row in rows if row.metric and f"{row.metric.key}_warning" in test):
         notes.append(f"{metric.label} has only {test[f'{metric.key}_samples']} samples, but needs {metric.enough}.")

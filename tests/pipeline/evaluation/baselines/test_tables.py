@@ -42,7 +42,7 @@ def test_the_page_shows_the_scores_of_all_methods(tmp_path):
     page = Page((clips.folder("tables") / "index.html").read_text())
     assert {f"media/drive-2.{key}.mp4" for key in ("vid2vid-1", "covst-1", "maps", "real")} <= page.files
     assert "Long sequences" in page.words() and "5.55" not in page.words()  # the paper's figure is of Cityscapes
-    assert "width 8, MobileNetV2 for VGG19" in page.words()
+    assert "width 8, MobileNetV2 instead of VGG19" in page.words()
     assert (clips.folder("tables") / "tables.tex").read_text().count(r"\begin{table*}") == 2
 
 
