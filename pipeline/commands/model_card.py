@@ -17,7 +17,7 @@ from models.refiner import RefinedGenerator
 from pipeline import paths
 from pipeline.evaluation.report.score_table import describe_left_out
 from pipeline.inference import examples, provenance
-from pipeline.inference.folder import CARD, CARD_PICTURE, ModelFolder
+from pipeline.inference.folder import CARD, CARD_PICTURE, LABELLER, ModelFolder
 from pipeline.inference.loading import open_folder
 from pipeline.inference.model import Model
 from pipeline.inference.photograph_model import PhotographModel
@@ -73,7 +73,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "maps": " and ".join(kind.names()),
         "frames": sum(row["num_frames"] for row in seen),
         "seconds": sum(row["num_frames"] / float(Fraction(row["frames_per_second"])) for row in seen),
-        "needs_maps": bool(kind.palette) and not (folder / "segmentation_model").is_dir(),
+        "needs_maps": bool(kind.palette) and not (folder / LABELLER).is_file(),
         "has_generator": train.generator_steps > 0,
         "custom_file": getattr(model.generator.network, "file", Path()).name,
         "takes_reference": model.generator.network.takes_reference,

@@ -12,7 +12,7 @@ from math import floor, isfinite, log10
 from typing import Any
 
 from pipeline.errors import format_names, with_unit
-from pipeline.params.metrics import METRICS, REAL, Metric, format_score, method_labels
+from pipeline.params.metrics import METRICS, REAL, UNEDITED, Metric, format_score, method_labels
 
 WIDTH = 100
 """Of a table in the terminal, in characters."""
@@ -105,6 +105,8 @@ class ModelScores:
         contested = [row for row in rows if row.cells[0] != "–" and set(row.cells[1 : 1 + len(baselines)]) - {"–"}]
         where = f"On {scores['test'].get('footage', 'test footage')} ({with_unit(scores['test']['frames'], 'frame')})"
         left_out = describe_left_out(scores["test"])
+        if UNEDITED in names and REAL not in names:
+            return cls(labels, rows, f"{where}, the scores measure only flicker, because the edit has no ground truth.")
         if not contested:
             return cls(labels, rows, f"{where}, {model} has no baseline to compare with.{left_out}")
         first, wins = contested[0], sum(0 in row.best for row in contested)

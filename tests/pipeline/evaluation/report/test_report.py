@@ -88,3 +88,8 @@ def test_the_verdict_names_a_baseline_that_lacks_its_score():
         'vid2vid beats "mean colour per label" in the most important score, DINO Fréchet, which does not apply to '
         '"copy first frame"'
     ) in ModelScores.of(scores | {"test": {"frames": 8}}).result
+
+
+def test_an_edit_without_ground_truth_has_no_winner():
+    scores = {"vid2vid": {"warping_error": 0.2}, "unedited": {"warping_error": 0.1}, "test": {"frames": 8}}
+    assert ModelScores.of(scores).result.endswith("only flicker, because the edit has no ground truth.")
