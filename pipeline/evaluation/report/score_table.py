@@ -105,7 +105,7 @@ class ModelScores:
         contested = [row for row in rows if row.cells[0] != "–" and set(row.cells[1 : 1 + len(baselines)]) - {"–"}]
         where = f"On {scores['test'].get('footage', 'test footage')} ({with_unit(scores['test']['frames'], 'frame')})"
         left_out = describe_left_out(scores["test"])
-        if UNEDITED in names and REAL not in names:
+        if UNEDITED in names and scores[UNEDITED].get("psnr") is None:
             return cls(labels, rows, f"{where}, the scores measure only flicker, because the edit has no ground truth.")
         if not contested:
             return cls(labels, rows, f"{where}, {model} has no baseline to compare with.{left_out}")
