@@ -27,7 +27,7 @@ from pipeline.engine.plan import Job
 from pipeline.engine.targets import Target
 from pipeline.engine.workers.dispatch import Observer
 from pipeline.engine.workers.worker import Outcome
-from pipeline.io import training_status
+from pipeline.io import page_links, training_status
 from pipeline.io.manifest import WHOLE
 from pipeline.io.store import Store
 from pipeline.runtime.progress import Bar
@@ -122,7 +122,9 @@ def test_a_page_is_a_link_to_the_reports_server_or_to_the_file(
     monkeypatch.setenv(environment.REPORTS_URL, reports_url)
     report = Target("report", "a_street")
     report.folder.mkdir(parents=True)
-    (report.folder / "index.html").touch()
+    for name in ("index.html", paths.manifest(report.folder).name):
+        (report.folder / name).touch()
+    page_links.renew("a_street", "report")
     (artifact,) = in_flow(lambda: artifacts.show_results(report))
     assert artifact.key == "report-a-street" and str(artifact.data).endswith(link)
 

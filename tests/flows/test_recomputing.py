@@ -55,13 +55,14 @@ def test_each_request_gets_a_new_number_unless_slurm_repeats_it(monkeypatch):
 
 def test_a_retry_saves_the_request_unless_an_earlier_attempt_has(monkeypatch):
     def retry(day):
-        flow_run = Mock(flow_name="preprocess", run_count=2, scheduled_start_time=datetime(2025, 1, day, tzinfo=UTC))
+        flow_run = Mock(flow_name="preprocess", scheduled_start_time=datetime(2025, 1, day, tzinfo=UTC))
         monkeypatch.setattr(deployments, "flow_run", flow_run)
         switches = dict.fromkeys(("trial", "sync", "dry", "quick"), False)
         deployments._run([Target("edges", "base")], None, Mock(deployments.Reporter), recompute="edges", **switches)
         return load(paths.PARAMS).entry("base").recompute["edges"]
 
     monkeypatch.setattr(deployments, "_run_stages", Mock())
+    monkeypatch.setattr(deployments, "_is_first_attempt", lambda: False)
     assert retry(day=1) == retry(day=1) < retry(day=2)
 
 
