@@ -26,6 +26,9 @@ def run() -> int:
 
     Each step can be repeated. A dataset does not run until its results are adopted.
     """
+    _move_pages()  # an interrupted move leaves the user's files in an output
+    for dataset in load(paths.PARAMS).datasets():
+        foreign_files.require_none(dataset)
     not_adopted = migrate()
     stage_files.declare_datasets()
     all_params = load(paths.PARAMS)
@@ -69,10 +72,7 @@ def migrate() -> set[Target]:
     if is_project:
         create.write_ignore_rules()
     all_params, with_results = load(paths.PARAMS), []
-    for dataset, stage in product(all_params.datasets(), paths.PAGES):
-        earlier_pages.move(Target(stage, dataset))
-    for dataset in all_params.datasets():
-        foreign_files.require_none(dataset)
+    _move_pages()
     for dataset in all_params.datasets():
         with suppress(InputError):  # its next run reports a wrong entry
             with_results += [dataset] * versions.is_of_earlier_release(dataset, all_params)
@@ -92,6 +92,11 @@ def migrate() -> set[Target]:
             if paths.adopted_keys(dataset).is_file():
                 adoption.adopt_unfinished(dataset, all_params)
     return left
+
+
+def _move_pages() -> None:
+    for dataset, stage in product(load(paths.PARAMS).datasets(), paths.PAGES):
+        earlier_pages.move(Target(stage, dataset))
 
 
 def _warn_of_earlier_results(dataset: str, entry: params.Entry) -> None:
