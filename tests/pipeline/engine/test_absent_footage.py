@@ -36,9 +36,10 @@ def base(project):
 @pytest.mark.parametrize("stored", WITH_LOCK, ids=str)
 def test_all_kinds_of_source_go_on_from_their_clips(dry, stored):  # noqa: F811
     open_copy(stored)
-    with_footage = dry(stored.name, stored.last_stage)
+    stage = "train" if stored.application == "edit" else stored.last_stage  # what it hides is drawn again
+    with_footage = dry(stored.name, stage)
     shutil.rmtree("footage")
-    assert dry(stored.name, stored.last_stage) == with_footage and with_footage["dataset"] == UP_TO_DATE
+    assert dry(stored.name, stage) == with_footage and with_footage["dataset"] == UP_TO_DATE
 
 
 @pytest.mark.parametrize("kept", ["nothing", "*.txt"])
