@@ -63,7 +63,8 @@ def possible_causes(keys: StageKeys, now: RunRecord, missing: list[str]) -> str:
 
 def raised_version(keys: StageKeys, last: RunRecord) -> list[str]:
     """Returns a cause for each version of the output that is not the installed one."""
-    names = {name: f"the version of {keys.backend}" for name in keys.versions if name != "cache_keys"}
+    owner = keys.backend or f"the application {keys.entry.application}"
+    names = {name: f"the version of {owner}" for name in keys.versions if name != "cache_keys"}
     names["stage"] = "its version"
     pairs = ((title, last.versions.get(name, 1), keys.versions[name]) for name, title in names.items())
     return [f"{title} is {now} (was {was})" for title, was, now in pairs if was != now]

@@ -72,6 +72,7 @@ def test_new_writes_the_settings_of_a_figure(section, row, monkeypatch):
     write_footage, size, options, pinned = FIGURES[section, row]
     write_footage(scene(size))
     settings = new(f"{options} --quick").model_dump(mode="json", exclude_defaults=True, exclude=NOT_TRAINING)
+    assert settings["train"].pop("quick")  # it changes no step
     key = key_of(settings)[:8]
     assert key == pinned, (
         f"if the training differs, measure `{row}` under '{section}' again; then pin {key}: {settings}"
