@@ -225,6 +225,7 @@ def test_a_blurred_thing_that_leaves_and_returns_is_saved_only_when_it_is_hidden
 
     def refusal():
         page.click("#save")
+        expect(page.locator("#run-close")).to_be_visible(timeout=60_000)
         expect(page.locator("#run-title")).to_have_text("That did not work")
         text = page.inner_text("#run-detail")
         page.click("#run-close")

@@ -6,7 +6,11 @@ let isAsking = false; // whether saving may begin with a training
 
 async function start(stage) {
   isAsking = false;
-  if (await post(`runs/${stage}`)) await fetchState();
+  if (await post(`runs/${stage}`)) {
+    await fetchState();
+    $('run').showModal(); // also for a run that has already failed
+    show();
+  }
   update({ direction: 0 });
 }
 
