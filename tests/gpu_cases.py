@@ -94,7 +94,7 @@ def untrained_scores() -> None:
     save_random_inception("inception.pth")
     street_video()
     for key in ("fid", "kid"):
-        BY_KEY[key] = replace(BY_KEY[key], weights="inception.pth", min_frames=0)
+        vars(BY_KEY[key]).update(weights="inception.pth", min_frames=0)  # in place, because METRICS has it too
     video_scores.FVD_SIDE = 32
     video.write_mp4(Path("long.mp4"), pan(32), "15/1", 18)
 
