@@ -36,10 +36,10 @@ from pipeline.preprocessing.backends.optical_flow import ptlflow
 from pipeline.preprocessing.segmenter import gradient_training
 from pipeline.preprocessing.segmenter.network import Segmenter
 from pipeline.project.choices import Choices
-from pipeline.runtime import gpu_checks
-from pipeline.runtime.tuning import PLAIN, Check, Tuning, WorkResult, free_memory
+from pipeline.runtime import gpu_checks, tuning
+from pipeline.runtime.tuning import PLAIN, Check, Tuning, TuningChoice, WorkResult, free_memory
 from pipeline.tasks import TASKS
-from pipeline.training import phase_tuning
+from pipeline.training import checked_steps, phase_tuning
 from pipeline.training.blank_steps import LateSteps
 from pipeline.training.memory_probe import without_autotuning
 
@@ -61,14 +61,14 @@ class Phase:
         p = self.entry.train_image_generator.apply_to(self.entry.train) if self.is_pix2pix_hd else self.entry.train
         return p.model_copy(update={"initial_weights": None, "checkpointing": False, "compile": "auto"})
 
-    def take_steps(self, tuning: Tuning, is_perturbed: bool = False, *, checkpointing: bool = False) -> WorkResult:
+    def take_steps(self, chosen: Tuning, is_perturbed: bool = False, *, checkpointing: bool = False) -> WorkResult:
         clips, p = self.entry.clips, self.p.model_copy(update={"checkpointing": checkpointing})
         image = self.entry.train_image_generator.generator if self.is_pix2pix_hd else None
         width, height = p.augmentation.crop or (clips.width, clips.height)
         build = partial(LateSteps, p, kind_of(self.entry), (width, height))
         build = partial(build, phase=self.number, max_frames=clips.frames - p.generator.past_frames, image=image)
         with random_weights():
-            return phase_tuning.take_steps(build, torch.device("cuda"), tuning, is_perturbed)
+            return checked_steps.take_steps(build, torch.device("cuda"), chosen, is_perturbed)
 
 
 def main() -> None:
@@ -86,20 +86,19 @@ def main() -> None:
     with ExitStack() as stack:
         # Compiling takes minutes of CPU time. So each resolution has its own process, and all compile at once.
         workers = {title: stack.enter_context(ProcessPoolExecutor(1, get_context("spawn"))) for title in paper}
-        compilations = [workers[title].submit(_compile, phases) for title, phases in paper.items()]
+        for title, phases in paper.items():
+            workers[title].submit(_compile, phases)
         folder, entry = Path(stack.enter_context(TemporaryDirectory())), load(PARAMS).example("cityscapes")
         gpu_inference.write_inputs(entry, folder)
         print("compiling the paper's networks, which takes a few minutes", flush=True)
         with suppress(Exception), without_autotuning():
             gpu_inference.make_frames(folder, Tuning(compiled=True))
         free_memory()
-        for compilation in compilations:
-            compilation.exception()  # its row will report it
+        for worker in workers.values():
+            worker.shutdown()  # the rows load the compiled code from PyTorch's cache, and report any error
 
         def rows() -> Iterator[Row]:
-            for title, phases in paper.items():
-                yield from (workers[title].submit(training_row, phase).result() for phase in phases)
-                workers[title].shutdown()
+            yield from (training_row(phase) for phases in paper.values() for phase in phases)
             yield from inference_rows(folder)
             yield from nvidia_rows(nvidia) if nvidia else ()
             yield from map(training_row, other_phases())
@@ -151,43 +150,28 @@ def training_row(phase: Phase, *, checkpointing: bool = False) -> Row:
         phase_tuning.allowed_tuning(phase.p, phase.number, 1), compiled=phase.title.startswith("cityscapes at")
     )
     work = partial(phase.take_steps, checkpointing=checkpointing)
-    _, (plain, tuned), remarks = _run_check(Check(work, settings.steps, PLAIN, allowed))
-    if plain is None and remarks == [OUT_OF_MEMORY] and not checkpointing:
+    choice = tuning.choose(Check(work, max(settings.steps, tuning.MIN_REPEATS), PLAIN, allowed), "")
+    if not choice.costs and OUT_OF_MEMORY in "".join(choice.remarks) and not checkpointing:
         return training_row(phase, checkpointing=True)
-    return _row(title, frames, [plain, tuned], ["with checkpointing"] * checkpointing + remarks)
+    return _row(title, frames, choice, ["with checkpointing"] * checkpointing)
 
 
 def inference_rows(folder: Path) -> Iterator[Row]:
     torch.backends.cudnn.benchmark = False  # as in inference
     check = Check(partial(gpu_inference.make_frames, folder), ENDLESS, PLAIN, Tuning(compiled=True, replayed=True))
-    tuning, (plain, tuned), remarks = _run_check(check)
-    yield _row("inference at 2048x1024", 1, [plain, tuned], remarks)
-    if tuned:
-        seconds = gpu_inference.command_seconds(folder, tuning)
-        cells = _cells(seconds, torch.cuda.max_memory_reserved())
-        yield ["`synthesize --maps` at 2048x1024", "1", "", "", *cells, f"{tuned.seconds / seconds:.0%} of that rate"]
+    choice = tuning.choose(check, "")
+    yield _row("inference at 2048x1024", 1, choice, [])
+    if choice.costs:
+        free_memory()
+        seconds = gpu_inference.command_seconds(folder, choice.tuning)
+        cells, share = _cells(seconds, torch.cuda.max_memory_reserved()), choice.costs[choice.tuning][0] / seconds
+        yield ["`synthesize --maps` at 2048x1024", "1", "", "", *cells, f"{share:.0%} of that rate"]
 
 
-def _run_check(check: Check) -> tuple[Tuning, list[WorkResult | None], list[str]]:
-    """Returns the chosen tuning, the plain and the tuned result, and the remarks. It runs in this process."""
-    results, tuning, remarks = dict[tuple[Tuning, bool], WorkResult](), PLAIN, list[str]()
-
-    def work(tuning: Tuning, is_perturbed: bool) -> WorkResult:
-        results[tuning, is_perturbed] = check.work(tuning, is_perturbed)
-        return results[tuning, is_perturbed]
-
-    try:
-        for choice in replace(check, work=work).choices():
-            tuning, remarks = choice.tuning, [*choice.remarks]
-    except Exception as error:
-        remarks.append(OUT_OF_MEMORY if is_out_of_memory(error) else one_line(error))
-    free_memory()
-    return tuning, [results.get((one, False)) for one in (PLAIN, tuning)], remarks
-
-
-def _row(title: str, frames: int, results: list[WorkResult | None], remarks: list[str]) -> Row:
-    cells = [cell for one in results for cell in (_cells(one.seconds / frames, one.memory) if one else ["", ""])]
-    return [title, str(frames), *cells, "; ".join(remarks)]
+def _row(title: str, frames: int, choice: TuningChoice, remarks: list[str]) -> Row:
+    costs = [choice.costs.get(one) for one in (PLAIN, choice.tuning)]
+    cells = [cell for cost in costs for cell in (_cells(cost[0] / frames, cost[1]) if cost else ["", ""])]
+    return [title, str(frames), *cells, "; ".join([*remarks, *choice.remarks])]
 
 
 def nvidia_rows(checkout: Path) -> Iterator[Row]:
@@ -240,4 +224,6 @@ def _cells(seconds: float, memory: float) -> list[str]:
 
 
 if __name__ == "__main__":
-    main()
+    from benchmarks import gpu_check  # the check's child process cannot import a Phase from __main__
+
+    gpu_check.main()

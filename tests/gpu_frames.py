@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
@@ -17,7 +17,7 @@ from models.reference_generator import ReferenceGenerator
 from models.refiner import RefinedGenerator, Refiner
 from models.video_generator import VideoGenerator
 from pipeline.__main__ import main
-from pipeline.inference import segments
+from pipeline.inference import frame_maker, segments
 from pipeline.inference.folder import PREPROCESSING_FILE
 from pipeline.inference.generator import save_generator
 from pipeline.inference.loading import open_networks
@@ -29,7 +29,7 @@ from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime import tuning
-from pipeline.runtime.tuning import TuningChoice
+from pipeline.runtime.tuning import Tuning, TuningChoice
 from tests import fake_gpu, fake_graphs
 from tests.support.video_frames import pan
 
@@ -58,9 +58,10 @@ def save_model(name: str) -> Path:
 def replaying(found: dict[str, Any]) -> Iterator[None]:
     """Runs the check in this process, but uses graphs although they are no faster here. Adds the counts to `found`."""
 
-    def choose(check: tuning.Check, _title: str) -> TuningChoice:
+    def choose(check: tuning.Check, _title: str, memory: Any) -> TuningChoice:
+        memory()
         with mock.patch.object(tuning, "MIN_SPEEDUP", 1000):
-            found["remarks"] = [one.remarks[-1] for one in replace(check, repeats=1).choices()]
+            found["remarks"] = [*replace(check, repeats=1).choices()][-1].remarks
         fake_graphs.COUNTS.clear()
         return TuningChoice(replace(check.allowed, compiled=False))
 
@@ -106,6 +107,31 @@ def compare_videos() -> Iterator[dict[str, Any]]:
             with replaying(found), _noting_waits(found["launched_meanwhile"]):
                 frames = _in_segments(tuned, resumes=True)
         yield found | {"are_equal": _are_equal(frames, expected)}
+
+
+def compiled_segments(*, at_first: bool) -> list[bool]:
+    """Each segment is resumed by a new model. Returns whether its last frame is compiled.
+
+    The check of the first segment chooses `at_first`, and the later ones would choose the opposite.
+    """
+    stream = MapStream(len(MAPS), lambda state: ((MAPS[t], t == CUT) for t in range(state.num_frames, len(MAPS))))
+    state, work, compiled = InferenceState(0), WorkFolder(Path()), []
+
+    def choose(check: tuning.Check, *_: Any) -> TuningChoice:
+        return TuningChoice(Tuning(compiled=check.allowed.compiled and at_first != bool(compiled)))
+
+    with (
+        mock.patch.multiple(tuning, choose=choose, MIN_REPEATS=1),
+        mock.patch.object(segments, "SEGMENT_FRAMES", 4),
+        mock.patch.object(frame_maker, "compiling") as compiling,
+    ):
+        compiling.return_value = nullcontext()
+        while state.num_frames < len(MAPS):
+            list(next(open_networks(save_model("warping"), "maps", "cuda").generate_segments(stream, state)))
+            compiled.append(compiling.call_args.kwargs["enabled"])
+            work.save("state", state)
+            state = work.load("state")
+    return compiled
 
 
 def compare_stream() -> dict[str, Any]:

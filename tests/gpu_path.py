@@ -5,9 +5,11 @@ python -m tests.gpu_path command ARGUMENT ...   # a command of vid2vid, in the c
 python -m tests.gpu_path resumed  # a training that has begun on a CPU
 python -m tests.gpu_path readers  # a training with a slow reader, and with a fast one
 python -m tests.gpu_path replayed [RECIPE ...]  # trainings with CUDA graphs, and without
-python -m tests.gpu_path spoiled  # graphs that go wrong
+python -m tests.gpu_path checked  # the check of graphs, with planted faults and with noise
+python -m tests.gpu_path spoiled  # graphs that fail during a training
 python -m tests.gpu_path rows     # a row of `make gpu-check`
 python -m tests.gpu_path frames   # inference with CUDA graphs, and without
+python -m tests.gpu_path recompiled  # resumed videos whose check would now decide otherwise
 python -m tests.gpu_path compiled # steps with torch.compile
 python -m tests.gpu_path mistakes # wrong code that the pretended GPU must refuse
 python -m tests.gpu_path limits   # code that breaks each of CUDA's limits
@@ -67,13 +69,13 @@ from pipeline.training import timing
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import TrainingState
 from pipeline.training.windows import Window, Windows
-from tests import gpu_cases, gpu_frames, gpu_networks, gpu_replay, gpu_training
+from tests import gpu_cases, gpu_faults, gpu_frames, gpu_networks, gpu_replay, gpu_training
 from tests.support import tiny_trainings
 from tests.support.custom_generators import RANDOM, SCHEDULED
 from tests.support.stored_projects import TUNED, open_unfinished
 
 SMALL = {"width": 64, "height": 64}
-AS_OLDEST_TORCH = mock.patch.object(torch, "__version__", TorchVersion("2.12.0"))
+AS_OLDEST_TORCH = mock.patch.object(torch, "__version__", TorchVersion("2.13.0"))
 """Turns on the rules and the workarounds for the oldest version that pyproject.toml allows."""
 
 
@@ -96,7 +98,8 @@ def stages(*datasets: str) -> Iterator[dict[str, Any]]:
 
 def command(*arguments: str) -> Iterator[dict[str, Any]]:
     with CpuAsGpu().installed() as gpu, mock.patch("pipeline.engine.workers.pool.computes_here", return_value=True):
-        main([*arguments])
+        with gpu_replay.checking_here():
+            main([*arguments])
         yield {"operations": gpu.operations}
 
 
@@ -154,7 +157,7 @@ def readers() -> Iterator[dict[str, Any]]:
         mock.patch.object(timing, "WINDOW_STEPS", 4),
         mock.patch.object(Trainer, "step", timed_step),
         mock.patch("pipeline.training.batch.share_of_cores", lambda: 1),
-        mock.patch("pipeline.training.train._probe_memory", lambda *_: []),
+        mock.patch("pipeline.training.train._probe_memory", lambda *_: ([], {})),
         mock.patch.object(tiny_trainings, "TrainingContext", partial(TrainingContext, device="cuda")),
     ):
         folder = tiny_trainings.Folder(Path(root))
@@ -173,14 +176,19 @@ def replayed(*names: str) -> Iterator[dict[str, Any]]:
         yield {"what": name, **result}
 
 
+def checked() -> Iterator[dict[str, Any]]:
+    with CpuAsGpu().installed(), redirect_stdout(sys.stderr):
+        results = [*map(gpu_faults.remarks_of_checks, gpu_faults.NETWORKS)]
+    yield from results
+
+
 def spoiled() -> Iterator[dict[str, Any]]:
-    """Replays with a learning rate that is a Python number, and with captures that fail. Also runs the check."""
+    """Trains with graphs that fail. A learning rate that is frozen shows that the comparison can see a difference."""
     ((_, entry, _),) = gpu_replay.recipes(["pix2pixHD"])
-    for name, mistake in gpu_replay.MISTAKES.items():
-        with CpuAsGpu().installed(), redirect_stdout(StringIO()) as printed, mistake:
+    for name, mistake in (gpu_faults.FAILURES | {"frozen rate": gpu_faults.frozen_rate}).items():
+        with CpuAsGpu().installed(), redirect_stdout(StringIO()) as printed, mistake():
             result = gpu_replay.compare(entry, is_pix2pix_hd=True)
-            remarks = gpu_replay.check_remarks()
-        yield {"what": name, "printed": printed.getvalue(), "remarks": remarks, **result}
+        yield {"what": name, "printed": printed.getvalue(), "differences": result["differences"]}
 
 
 def rows() -> Iterator[dict[str, Any]]:
@@ -193,14 +201,14 @@ def rows() -> Iterator[dict[str, Any]]:
             raise torch.OutOfMemoryError
         return take(trainer, step_input, p, devices)
 
-    with CpuAsGpu().installed(), mock.patch.object(Trainer, "step", step):
+    with CpuAsGpu().installed(), gpu_replay.checking_here(), mock.patch.object(Trainer, "step", step):
         row = gpu_check.training_row(gpu_check.Phase("fast", entry.model_copy(update=changes), 0))
     yield dict(zip(gpu_check.HEADER, row, strict=True))
     paper = load(PARAMS).example("cityscapes")
     changes = {"clips": paper.clips.model_copy(update=SMALL), "train": gpu_replay.narrow(paper.train)}
     with TemporaryDirectory() as folder, CpuAsGpu().installed(), mock.patch.object(gpu_inference, "COMMAND_FRAMES", 4):
         gpu_inference.write_inputs(paper.model_copy(update=changes), Path(folder))
-        with mock.patch.object(gpu_check, "ENDLESS", 1):  # too few to compile
+        with gpu_replay.checking_here(), mock.patch.object(gpu_check, "ENDLESS", 500):  # too few to compile
             found = [*gpu_check.inference_rows(Path(folder))]
     yield from (dict(zip(gpu_check.HEADER, row, strict=True)) for row in found)
 
@@ -208,6 +216,12 @@ def rows() -> Iterator[dict[str, Any]]:
 def frames() -> Iterator[dict[str, Any]]:
     with TemporaryDirectory() as folder, chdir(folder), CpuAsGpu().installed(), redirect_stdout(sys.stderr):
         results = [*gpu_frames.compare_videos(), gpu_frames.compare_stream(), gpu_frames.compare_command()]
+    yield from results
+
+
+def recompiled() -> Iterator[dict[str, Any]]:
+    with TemporaryDirectory() as folder, chdir(folder), CpuAsGpu().installed(), redirect_stdout(sys.stderr):
+        results = [{"compiled": gpu_frames.compiled_segments(at_first=at_first)} for at_first in (True, False)]
     yield from results
 
 
@@ -378,8 +392,9 @@ def whole_run(title: str, entry: params.Entry, chosen: Sequence[str]) -> Iterato
 
 
 if __name__ == "__main__":
-    with_values = stages, command, resumed, custom, readers, replayed, spoiled, rows, frames, compiled, mistakes
-    checks = {check.__name__: check for check in (*with_values, limits, small, large, recipe)}
+    with_values = stages, command, resumed, custom, readers, mistakes
+    tuned = replayed, checked, spoiled, rows, frames, recompiled, compiled
+    checks = {check.__name__: check for check in (*with_values, *tuned, limits, small, large, recipe)}
     for name, *arguments in map(str.split, " ".join(sys.argv[1:]).split(" + ")):
         for line in checks[name](*arguments):
             print(json.dumps(line), flush=True)

@@ -1,7 +1,8 @@
 """Trains narrow networks of each recipe on CpuAsGpu, with and without CUDA graphs: see `gpu_path.replayed`."""
 
+import pickle
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from dataclasses import replace
 from functools import partial
 from itertools import batched
@@ -23,7 +24,7 @@ from pipeline.project.choices import Choices
 from pipeline.runtime import tuning
 from pipeline.runtime.tuning import PLAIN, Tuning, TuningChoice
 from pipeline.tasks import TASKS
-from pipeline.training import diagnostics, loop, phase_tuning, train, trainer
+from pipeline.training import checked_steps, diagnostics, loop, train
 from pipeline.training.blank_steps import LateSteps
 from pipeline.training.trainer import Trainer
 from pipeline.training.training_state import read_training_state
@@ -92,7 +93,7 @@ def compare(entry: params.Entry, is_pix2pix_hd: bool) -> dict[str, Any]:
             random_weights(),
             short_perceptual_network(),
             mock.patch.object(diagnostics, "MEASURE_EVERY", MEASURE_EVERY),
-            mock.patch.object(train, "_probe_memory", return_value=[]),
+            mock.patch.object(train, "_probe_memory", return_value=([], {})),
             mock.patch.object(tuning, "choose", lambda check, *_: TuningChoice(replace(check.allowed, compiled=False))),
         ):
             patches.enter_context(patch)
@@ -164,29 +165,29 @@ class OperationsBesideGraphs(TorchDispatchMode):
         return result
 
 
-def _with_frozen_rates(optimizer: Any, scale: float, on_gpu: dict[str, Any], swap: Any = trainer._scaled_rates) -> Any:
-    return swap(optimizer, scale, {})
-
-
-MISTAKES = {
-    "frozen rate": mock.patch.object(trainer, "_scaled_rates", _with_frozen_rates),
-    "failed capture": mock.patch.object(fake_graphs.Graph, "__enter__", side_effect=RuntimeError("CUDA error")),
-}
-
-
-def _late_steps(name: str, phase: int) -> Callable[[torch.device], LateSteps]:
+def late_steps(name: str, phase: int, precision: str = "float32") -> Callable[[torch.device], LateSteps]:
     entry = load(PARAMS).example(name)
-    return partial(LateSteps, narrow(entry.train), kind_of(entry), (SIDE, SIDE), phase=phase, max_frames=8)
+    p = narrow(entry.train).model_copy(update={"precision": precision, "discriminators_ahead": 2})
+    return partial(LateSteps, p, kind_of(entry), (SIDE, SIDE), phase=phase, max_frames=8)
 
 
-def check_remarks() -> list[str]:
-    """Runs the check of a training in this process. Graphs are no faster here, so that is the remark of a success."""
-    work = partial(phase_tuning.take_steps, _late_steps("cityscapes-fast", 0), torch.device("cuda"))
-    with short_perceptual_network(), mock.patch.object(tuning, "MIN_SPEEDUP", 1000):
+@contextmanager
+def checking_here() -> Iterator[None]:
+    """A child process would not have the simulated GPU. Graphs are no faster on it, but are used if they are right."""
+
+    def run_child(files: list[Path], printed: Path, _is_stopping: Any) -> int:
+        job, result = files
         try:
-            return [one.remarks[-1] for one in tuning.Check(work, 1000, PLAIN, Tuning(replayed=True)).choices()]
-        except RuntimeError as error:
-            return [str(error)]
+            with torch.random.fork_rng(devices=[]):
+                for choice in pickle.loads(job.read_bytes()).choices():
+                    result.write_bytes(pickle.dumps(choice))
+        except torch.OutOfMemoryError:
+            printed.write_text("out of memory")
+            return 1
+        return 0
+
+    with mock.patch.multiple(tuning, _run_child=run_child, MIN_SPEEDUP=0):
+        yield
 
 
 def compile_steps() -> Iterator[dict[str, Any]]:
@@ -194,7 +195,7 @@ def compile_steps() -> Iterator[dict[str, Any]]:
     from torch._dynamo.utils import counters
 
     for name, phase in (("dance", 0), ("cityscapes-fast", 1)):
-        work = partial(phase_tuning.take_steps, _late_steps(name, phase), torch.device("cpu"))
+        work = partial(checked_steps.take_steps, late_steps(name, phase), torch.device("cpu"))
         with (
             random_weights(),
             short_perceptual_network(),
@@ -213,5 +214,4 @@ def compile_steps() -> Iterator[dict[str, Any]]:
 
             with mock.patch.object(Trainer, "step", counting):
                 distances = tuning.distances(work(Tuning(compiled=True), False), plain)
-        errors = [distance / float(change.norm()) for distance, change in zip(distances, plain.results, strict=True)]
-        yield {"what": name, "graphs": graphs, "breaks": [*counters["graph_break"]], "errors": errors}
+        yield {"what": name, "graphs": graphs, "breaks": [*counters["graph_break"]], "errors": distances}

@@ -31,7 +31,7 @@ LARGEST = 24
 """Gigabytes, as in docs/speed-and-cost.md. CUDA and cuDNN need 10 to 20 % more."""
 PERIODIC_WORK = ("test loss", "AUCs", "preview", "validation", "save")
 WITH_VALUES = ("stages", "resumed", "custom", "readers", "mistakes")
-TUNED = ("replayed", "spoiled", "rows", "frames", "compiled")
+TUNED = ("replayed", "checked", "spoiled", "rows", "frames", "recompiled", "compiled")
 LARGE = {
     "large cityscapes segmentation_model segmentation optical_flow synthesize evaluate": 10,
     "large cityscapes train:-1 train_image_generator:-1": 20,
@@ -149,17 +149,26 @@ def test_tuned_steps_are_replayed_from_the_second_of_their_kind_with_few_other_o
 
 
 @pytest.mark.slow
-def test_tuned_weights_differ_if_a_graph_freezes_the_learning_rate_and_the_check_sees_it():
-    frozen, _ = results("spoiled")
-    assert any(name.startswith("/parts/generator/") for name in frozen["differences"])
-    assert frozen["remarks"] == ["the results differ with CUDA graphs"]
+def test_tuned_steps_with_a_fault_fail_their_check_in_bfloat16():
+    generator, refiner = results("checked")
+    del refiner["faults"]["stale carried frames"]  # its sequences have one window
+    for remark in (*generator["faults"].values(), *refiner["faults"].values()):
+        assert remark.startswith("the results differ with CUDA graphs"), (generator, refiner)
 
 
 @pytest.mark.slow
-def test_tuned_training_survives_a_failed_capture():
-    _, failed = results("spoiled")
-    assert failed["differences"] == []
-    assert "step 3 has failed with CUDA graphs (CUDA error), so this phase continues with" in failed["printed"]
+def test_tuned_steps_with_noisy_gradients_pass_their_check_for_ten_seeds():
+    for one in results("checked"):
+        assert [remark.endswith("times as fast with CUDA graphs") for remark in one["correct"]] == [True] * 10, one
+
+
+@pytest.mark.slow
+def test_tuned_steps_that_fail_are_applied_once():
+    repeated, *resumed, frozen = results("spoiled")
+    assert any(name.startswith("/parts/generator/") for name in frozen["differences"])
+    assert [one["differences"] for one in (repeated, *resumed)] == [[]] * 3
+    assert "step 3 has failed with CUDA graphs (CUDA error), so this phase continues with" in repeated["printed"]
+    assert all("(CUDA error), so training resumes from its last save" in one["printed"] for one in resumed)
 
 
 @pytest.mark.slow
@@ -178,6 +187,11 @@ def test_tuned_frames_equal_plain_ones_after_a_cut_a_new_reference_and_a_resume(
 
 
 @pytest.mark.slow
+def test_tuned_videos_stay_compiled_or_not_when_another_process_resumes_them():
+    assert [one["compiled"] for one in results("recompiled")] == [[True] * 3, [False] * 3]
+
+
+@pytest.mark.slow
 def test_tuned_files_wait_for_a_frame_only_after_the_next_one_is_launched():
     """The last frame of a segment or shot has no next one. There are three segments, and a cut."""
     warping, *_ = results("frames")
@@ -192,11 +206,11 @@ def test_tuned_frames_pass_their_check_and_stay_on_the_gpu():
 
 
 @pytest.mark.slow
-def test_tuned_steps_are_compiled_once_and_whole_and_give_the_plain_weights():
+def test_tuned_steps_are_compiled_once_and_whole_and_give_the_plain_results():
     for one in results("compiled"):
-        _plain, first, *later = one["graphs"]
-        assert first > 10 and later == [0] * 4 and one["breaks"] == []
-        assert max(one["errors"]) < 0.01
+        later = one["graphs"][len(one["graphs"]) // 3 :]  # after the first round
+        assert one["graphs"][0] > 10 and not any(later) and one["breaks"] == []
+        assert max(one["errors"].values()) < 0.01
 
 
 @pytest.mark.slow

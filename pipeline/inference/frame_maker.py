@@ -3,7 +3,7 @@
 from collections import Counter
 from collections.abc import Callable
 from copy import deepcopy
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from time import perf_counter
 from typing import Any
@@ -31,6 +31,8 @@ RECHECK_FACTOR = 10
 WARM_UP_FRAMES = 3
 """The first has no past, the second is compiled, and the third is captured."""
 COMPARED_FRAMES = 5
+SHIFT = 13
+"""In pixels: how far the maps move from one compared frame to the next."""
 
 
 @dataclass(frozen=True)
@@ -65,10 +67,22 @@ class FrameMaker:
         self._graphs: Graphs | None = None
         self._num_made = Counter[tuple[torch.Size, ...]]()
 
-    def prepare(self, given: Given, pace: Pace) -> None:
-        """Tunes frames like this one, once there are enough of them. They may belong to several videos."""
+    def prepare(self, given: Given, pace: Pace, was_compiled: bool | None = None) -> bool:
+        """Tunes frames like this one, and returns whether they are compiled.
+
+        Compiled frames are rounded differently. So a video that has begun stays as it `was_compiled`.
+        """
         if not (self._reopen and self.device.type == "cuda" and self.network.is_replayable):
-            return
+            return False
+        self._choose(self._reopen, given, pace if was_compiled is None else replace(pace, compiles=False))
+        chosen = self._tunings.get(_shapes(given), PLAIN)
+        if was_compiled is not None and was_compiled != chosen.compiled:
+            with slow_work():
+                self.tune(given, replace(chosen, compiled=was_compiled), has_fallback=True)
+        return self._tunings.get(_shapes(given), PLAIN).compiled
+
+    def _choose(self, reopen: Callable[[], FrameMaker], given: Given, pace: Pace) -> None:
+        """Runs the check once there are enough frames like this one. They may belong to several videos."""
         shapes, may_compile = _shapes(given), pace.compiles and pace.num_frames > 0
         if (repeats := self._num_made[shapes] + pace.num_frames) < tuning.MIN_REPEATS:
             return
@@ -77,13 +91,20 @@ class FrameMaker:
             return
         self._checked[shapes] = considered
         allowed = PLAIN if load_or_released().machine.tuning == "off" else Tuning(compiled=may_compile, replayed=True)
-        work = partial(make_frames, self._reopen, {name: x.cpu() for name, x in given.items()})
+        work = partial(make_frames, reopen, {name: x.cpu() for name, x in given.items()})
         check = Check(work, repeats, PLAIN, allowed, self.device.index or 0, MIN_COMPILED_SECONDS)
-        choice = tuning.choose(check, "tuning")
+        choice = tuning.choose(check, "tuning", partial(self._plain_memory, given))
         if choice.remarks:
             notice(f"frames are generated with {choice.tuning}: {'; '.join(choice.remarks)}")
         with slow_work():
             self.tune(given, choice.tuning, has_fallback=True)
+
+    def _plain_memory(self, given: Given) -> int:
+        """Returns the bytes that frames like this one need. The peak must not be reset: it is that of the stage."""
+        tuning.release_memory()
+        before = torch.cuda.memory_reserved(self.device)
+        self.tune(given, PLAIN)
+        return torch.cuda.memory_reserved(self.device) - before
 
     def tune(self, given: Given, chosen: Tuning, *, has_fallback: bool = False) -> tuple[Window | None, State]:
         """Compiles and captures now, so that no later frame waits for that. Returns the state after the warm-up."""
@@ -125,7 +146,7 @@ def make_frames(reopen: Callable[[], FrameMaker], first: Given, chosen: Tuning, 
     if is_perturbed:
         tuning.perturb(maker.network.parameters(), maker._dtype)
     first = {name: x.to(maker.device) for name, x in first.items()}
-    video = [{name: x.roll(4 * t, dims=1) for name, x in first.items()} for t in range(1, COMPARED_FRAMES + 1)]
+    video = [{name: x.roll(SHIFT * t, dims=1) for name, x in first.items()} for t in range(1, COMPARED_FRAMES + 1)]
     window, state = maker.tune(first, chosen)
     torch.cuda.synchronize(maker.device)
     start, frames = perf_counter(), []
@@ -134,7 +155,9 @@ def make_frames(reopen: Callable[[], FrameMaker], first: Given, chosen: Tuning, 
         frames.append(rgb)
     torch.cuda.synchronize(maker.device)
     seconds = (perf_counter() - start) / len(frames)
-    return WorkResult([torch.stack(frames).float().cpu()], seconds, torch.cuda.max_memory_reserved())
+    values = torch.stack(frames).float().cpu()
+    # Beside the brightness of a frame, the error of a stale map would be small.
+    return WorkResult({"frames": values, "motion": values.diff(dim=0)}, seconds, torch.cuda.max_memory_reserved())
 
 
 def _shapes(given: Given) -> tuple[torch.Size, ...]:

@@ -44,6 +44,8 @@ class ShotState:
     """Those that were given, until the generator has taken over."""
     window: Window | None = None
     state: State = field(default_factory=lambda: State(None))
+    is_compiled: bool | None = None
+    """See `FrameMaker.prepare`. It passes to the later shots of a video. None if that is still open."""
 
     def move_to(self, device: torch.device) -> None:
         self.window, self.state = map_tensors(lambda x: x.to(device), (self.window, self.state))
@@ -136,7 +138,8 @@ def _make_each(maker: FrameMaker, video: Iterable[Given], shot: ShotState, seed:
     for t, maps in enumerate(video):
         given = {name: x.to(maker.device, non_blocking=maker.device.type == "cuda") for name, x in maps.items()}
         if t == 0:
-            maker.prepare(given, pace)
+            is_compiled = maker.prepare(given, pace, shot.is_compiled)
+            shot.is_compiled = None if pace.is_live else is_compiled
         shot.num_frames += 1
         if shot.num_frames <= len(shot.first_frames):
             shot.window = next_window(maker.network, given, shot.window)

@@ -146,7 +146,7 @@ class MapModel(Model):
         """
         for follows_cut, maps in split_at_cuts(self._with_guidance(frames, state)):
             if follows_cut:
-                state.shot = ShotState()
+                state.shot = ShotState(is_compiled=state.shot.is_compiled)
             is_start = not (state.num_frames or follows_cut)
             given, maps = self._begin_shot(maps, state.shot, first_frames if is_start else None)
             for rgb in generate(self.generator.maker, maps, given, shot=state.shot, seed=state.seed, pace=pace):

@@ -1,6 +1,7 @@
 """Inference in segments of a fixed length: the stream of maps, and the state that passes from one segment to the next.
 
-A run that continues from a saved state generates the same frames as an uninterrupted one.
+A run that continues from a saved state generates the same frames as an uninterrupted one. On a GPU, that holds
+as far as CUDA chooses the same kernels in each process.
 """
 
 import shutil
@@ -28,6 +29,7 @@ from pipeline.preprocessing.instance_tracking import InstanceTracker, LostObject
 from pipeline.preprocessing.pose_tracking import DetectedPerson, Detections
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.progress import notice
+from pipeline.runtime.tuning import GPU_TURN
 from pipeline.vision.boxes import Box
 
 SEGMENT_FRAMES = 120
@@ -123,9 +125,14 @@ class WorkFolder:
         if device == "cpu":
             yield from prepared
             return
-        following = self._thread.submit(next, prepared, None)
+
+        def prepare_next() -> T | None:
+            with GPU_TURN:
+                return next(prepared, None)
+
+        following = self._thread.submit(prepare_next)
         while (segment := following.result()) is not None:
-            following = self._thread.submit(next, prepared, None)
+            following = self._thread.submit(prepare_next)
             yield segment
 
     def wait(self) -> None:

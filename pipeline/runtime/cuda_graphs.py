@@ -9,7 +9,9 @@ import torch
 from torch import Tensor
 
 MAX_GRAPHS = 64
-"""Each graph keeps a copy of its inputs and outputs. Beyond this limit, new shapes run without a graph."""
+MAX_KEPT_SHARE = 0.1
+"""Of the GPU's free memory, for the copies of its inputs and outputs that each graph keeps.
+Beyond either limit, new shapes run without a graph."""
 
 
 @dataclass
@@ -27,11 +29,20 @@ class Graphs:
 
     def __init__(self) -> None:
         self.is_capturing = False
+        self.is_full = False
+        """Whether a kind of call has found no room."""
+        self._spare_bytes = MAX_KEPT_SHARE * torch.cuda.mem_get_info()[0]
         self._recordings: dict[Hashable, _Recording] = {}
         self._pool = torch.cuda.graph_pool_handle()
         self._stream = torch.cuda.Stream()  # type: ignore[no-untyped-call]
 
-    def run[Inputs, Outputs](self, function: Callable[[Inputs], Outputs], inputs: Inputs, key: Hashable) -> Outputs:
+    def run[Inputs, Outputs](
+        self,
+        function: Callable[[Inputs], Outputs],
+        inputs: Inputs,
+        key: Hashable,
+        before_replay: Callable[[], None] = lambda: None,
+    ) -> Outputs:
         """Returns `function(inputs)`, without gradients. Both are tensors in dataclasses, dicts, tuples and lists.
 
         A graph freezes all Python values. So `key` must differ whenever a value does that the function reads, unless
@@ -43,15 +54,20 @@ class Graphs:
             for own, new in zip(recording.tensors, tensors, strict=True):
                 own.copy_(new)
             graph = recording.graph or self._capture(function, recording)
+            before_replay()
             graph.replay()
             outputs: Outputs = _copy(recording.outputs)  # the next replay of any graph may overwrite them
             return outputs
-        if len(self._recordings) < MAX_GRAPHS:
-            inputs, tensors = _copy(inputs), []  # the copies may have other strides, which would be compiled again
-            _describe(inputs, tensors)
-            self._recordings[key] = _Recording(inputs, tensors)
+        is_kept = len(self._recordings) < MAX_GRAPHS and _num_bytes(inputs) <= self._spare_bytes
+        if is_kept:
+            inputs = _copy(inputs)  # the copies may have other strides, which would be compiled again
         with self._on_own_stream():
             outputs = _copy(function(inputs))
+        if is_kept and (size := _num_bytes((inputs, outputs))) <= self._spare_bytes:
+            self._spare_bytes -= size
+            self._recordings[key] = _Recording(inputs, _tensors(inputs))
+        else:
+            self.is_full = True
         return outputs
 
     def _capture(self, function: Callable[[Any], Any], recording: _Recording) -> torch.cuda.CUDAGraph:
@@ -91,6 +107,16 @@ def _describe(value: Any, tensors: list[Tensor]) -> Hashable:
         return tuple(_describe(item, tensors) for item in value)
     described: Hashable = value
     return described
+
+
+def _tensors(value: Any) -> list[Tensor]:
+    tensors: list[Tensor] = []
+    _describe(value, tensors)
+    return tensors
+
+
+def _num_bytes(value: Any) -> int:
+    return sum(tensor.nbytes for tensor in _tensors(value))
 
 
 def _copy(value: Any) -> Any:

@@ -10,7 +10,7 @@ import torch
 
 from models.frame_generator import FrameGenerator
 from models.reference_generator import GUIDANCE_CHANNELS
-from models.video_generator import VideoGenerator
+from models.video_generator import Generated, VideoGenerator
 from pipeline import params
 from pipeline.inference.references import GUIDANCE
 from pipeline.params.phases import RefinerPhase
@@ -21,6 +21,7 @@ from pipeline.training.batch import Batch, CarriedState, StepInput, carry_over
 from pipeline.training.devices import Devices
 from pipeline.training.diagnostics import MEASURE_EVERY
 from pipeline.training.excerpt import frame_groups
+from pipeline.training.losses import Terms
 from pipeline.training.monitor import preview
 from pipeline.training.refiner_windows import coarse_size
 from pipeline.training.schedule import Schedule, TrainingStep
@@ -115,10 +116,10 @@ class LateSteps:
         window = blank_window(step, self.p, self._kind, self._size, past=past, sequences=sequences)
         return window | {"base": window["real"]} if isinstance(step.phase, RefinerPhase) else window
 
-    def random_window(self, seed: int) -> Window:
-        """Returns a window of noise for the late step, as a reader would. Each seed has another brightness."""
+    def random_window(self, step: TrainingStep, seed: int, batch_size: int = 0) -> Window:
+        """Returns a window of noise, as a reader would. Consecutive seeds have another brightness."""
         torch.manual_seed(seed)
-        device, window = self.devices.device, self.blank_window(self.late)
+        device, window = self.devices.device, self.blank_window(step, batch_size)
         limits = {one.name: one.channels for one in self._kind if one.encoding == "classes"}
         limits |= {"faces": min(self._size), "confidence": 256, "appearance_id": 16}
         for name, blank in window.items():
@@ -126,22 +127,20 @@ class LateSteps:
             window[name] = (noise / 256 if blank.is_floating_point() else noise).to(blank.dtype).cpu()
         return {name: x.pin_memory() for name, x in window.items()} if device.type == "cuda" else window
 
-    def step_input(self, window: Window, step: TrainingStep, carried: CarriedState | None = None) -> StepInput:
+    def step_input(self, window: Window, step: TrainingStep) -> StepInput:
         batch = Batch.from_window(window, step, self._kind, self.devices.device, self.p)
         if self.p.accumulate > 1:  # a later batch needs more memory, because the gradients of the first are kept
             batch = replace(batch, accumulated=[partial(replace, batch)])
-        return StepInput(step, batch, carried)
+        return StepInput(step, batch, None if step.starts_sequence else self._carried)
 
-    def begin_sequence(self, window: Window | None = None) -> None:
-        """Takes the first step of the sequence once, for the frames before the late step.
+    def begin_sequence(self) -> None:
+        """Takes the first step of the sequence once, with blank frames, for the frames before the late step."""
+        if self.late.first_frame and not self._carried:
+            step_input = self.step_input(self.blank_window(self.first), self.first)
+            self.continue_from(self.trainer.step(step_input, self.p, self.devices)[0])
 
-        `window`: that of a late step, whose frames and maps it uses. Otherwise, they are blank.
-        """
-        if not self.late.first_frame or self._carried:
-            return
-        first = self.blank_window(self.first)
-        first |= {name: x for name, x in (window or {}).items() if name in first and x.shape == first[name].shape}
-        fake, _ = self.trainer.step(self.step_input(first, self.first), self.p, self.devices)
+    def continue_from(self, fake: Generated | None) -> None:
+        """Repeats the frames of a first step, as those before the late step."""
         if fake:
             state = carry_over(fake, None, self.p.group_strides)
             missing = min(2 * max(self.p.group_strides, default=0), self.late.first_frame) - state.frames.shape[1]
@@ -150,13 +149,18 @@ class LateSteps:
     def take(self, window: Window, *, with_diagnostics: bool = False) -> None:
         """Takes the late step. `with_diagnostics`: also compute the test losses, the AUCs and a preview."""
         trainer, p = self.trainer, self.p
-        step_input = self.step_input(window, _with_diagnostics(self.late, is_due=with_diagnostics), self._carried)
+        step_input = self.step_input(window, renumbered(self.late, is_due=with_diagnostics))
         fake, _ = trainer.step(step_input, p, self.devices)
         if with_diagnostics:  # as in the loop, the step's batch and frames still take memory
-            trainer.test_loss(self.step_input(self.blank_window(self.first, batch_size=1), self.first), p)
-            if self.late.phase.discriminators and trainer.discriminators:
-                trainer.aucs(self.step_input(self.blank_window(self.first), self.first), p)
+            self.test_terms(self.blank_window)
             preview(step_input.batch, fake or trainer.sample(step_input, p), self._kind, warping=p.generator.warps)
+
+    def test_terms(self, make_window: Callable[..., Window]) -> Terms:
+        """Returns the test losses and the AUCs. `make_window` has the arguments of `blank_window`."""
+        terms = self.trainer.test_loss(self.step_input(make_window(self.first, batch_size=1), self.first), self.p)
+        if self.late.phase.discriminators and self.trainer.discriminators:
+            terms |= self.trainer.aucs(self.step_input(make_window(self.first), self.first), self.p)
+        return terms
 
 
 def repeated_step(*arguments: Any, with_diagnostics: bool = False, **options: Any) -> Callable[[], None]:
@@ -175,7 +179,7 @@ def repeated_step(*arguments: Any, with_diagnostics: bool = False, **options: An
     return take
 
 
-def _with_diagnostics(step: TrainingStep, *, is_due: bool) -> TrainingStep:
+def renumbered(step: TrainingStep, *, is_due: bool) -> TrainingStep:
     """Returns the same step with a number at which the diagnostics are due, or are not."""
     shift = -step.number % MEASURE_EVERY if is_due else int(step.number % MEASURE_EVERY == 0)
     return replace(step, number=step.number + shift, sequence_start=step.sequence_start + shift)

@@ -139,7 +139,7 @@ class GeneratorCheck:
 
     def _take_steps(self, training: Training, state: TrainingState, numbers: list[int]) -> None:
         steps = track(training.batches(numbers), f"trying {self.p.generator.file}", len(numbers))
-        loop.fit(training, steps, state=state, monitor=None, signals=[])
+        loop.fit(training, steps, state=state, monitor=None, signals=[], is_rehearsal=True)
 
     def _first_steps(self, training: Training, state: TrainingState) -> Iterator[str]:
         """Takes a few steps of each phase, and yields which parameters they do not train."""

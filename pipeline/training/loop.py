@@ -31,10 +31,11 @@ def fit(
     state: TrainingState,
     monitor: Monitor | None,
     signals: list[int],
+    is_rehearsal: bool = False,
 ) -> None:
     """Runs the training loop, until the last of `steps` is done or `signals` gets one.
 
-    Only the main process has a `monitor`.
+    Only the main process has a `monitor`. A rehearsal skips most steps, so its quality is not judged.
     """
     devices, schedule = state.devices, training.schedule
     saved_anyway = {*schedule.ends, *decay_starts(training.p.phases()), schedule.steps}
@@ -56,10 +57,10 @@ def fit(
             _validate_and_checkpoint(training, state, monitor, step)
 
         should_save = step.number in saved_anyway or is_stopping or step.number % p.save_every == 0
-        is_judged = step.number % diagnostics.TEST_CYCLE == 0 and step.number < schedule.steps
+        is_judged = step.number % diagnostics.TEST_CYCLE == 0 and not is_rehearsal
         # On a GPU, log each step one step later, because reading its terms waits for the GPU. Before saving, log all.
         _write_logs(unlogged, keep=0 if should_save or is_judged or devices.device.type == "cpu" else 1)
-        has_collapsed = is_judged and devices.any(bool(monitor) and collapse.is_new(state.loss_table()))
+        has_collapsed = is_judged and devices.any(_judge(training, state, monitor)) and step.number < schedule.steps
         if should_save or has_collapsed:
             state.save()
         if has_collapsed:
@@ -132,17 +133,22 @@ def _log(
     data_wait: Stopwatch | None,
     p: params.Train,
 ) -> None:
-    test_terms = read_tests()
-    terms = {**read_terms(), **test_terms}
+    terms = {**read_terms(), **read_tests()}
     state.log(step.number, terms, p.log_every)
     waited = state.devices.max(data_wait.seconds() if data_wait else 0.0)  # all wait for the slowest
     if monitor:
         monitor.step(step, {"learning_rate": step.learning_rate * p.learning_rate_scale, **terms})
         monitor.step_time(step, waited, on_gpu=state.devices.device.type == "cuda")
         monitor.status.write(state.loss_table)
-        if test_terms and step.number % diagnostics.TEST_CYCLE == 0:
-            losses = state.loss_table()
-            warn([*diagnostics.rise_remarks(losses, p), *collapse.remarks(losses)], monitor.name)
+
+
+def _judge(training: Training, state: TrainingState, monitor: Monitor | None) -> bool:
+    """Warns of bad test losses. Returns whether the training has collapsed."""
+    if not monitor:
+        return False
+    losses = state.loss_table()
+    warn([*diagnostics.rise_remarks(losses, training.p), *collapse.remarks(losses)], monitor.name)
+    return collapse.is_new(losses)
 
 
 def _validate(training: Training, state: TrainingState, monitor: Monitor) -> None:

@@ -3,7 +3,7 @@
 import gc
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import accumulate, pairwise
 from math import inf
 from typing import Any
@@ -88,6 +88,8 @@ class MemoryProbe:
     """The number of finished steps. Only phases with later ones are probed."""
     section: str = "train"
     """The section of params.yaml that has the batch size."""
+    shares: dict[int, float] = field(default_factory=dict)
+    """By phase, the share of the GPU's memory that its last probe has needed."""
 
     def phases_without_checkpointing(self, p: params.Train) -> list[int]:
         """Returns the phases in which `checkpointing: auto` turns it off, counted from 0."""
@@ -146,7 +148,8 @@ class MemoryProbe:
 
     def _share(self, p: params.Train, phase: int, max_share: float = inf) -> float:
         """Returns the largest share of memory that the phase needs on any GPU, or infinity if it does not fit."""
-        return self.devices.max(_measured_or_infinite(self.measure, p, phase, max_share))
+        self.shares[phase] = self.devices.max(_measured_or_infinite(self.measure, p, phase, max_share))
+        return self.shares[phase]
 
 
 def _change_settings(p: params.Train, changes: dict[str, Any]) -> params.Train:

@@ -24,6 +24,7 @@ from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import gpu_checks, log
 from pipeline.runtime.progress import notice, slow_work
 from pipeline.runtime.stop_signals import delayed_signals
+from pipeline.runtime.tuning import release_memory
 from pipeline.training import appearance, collapse, diagnostics, loop, saved_steps
 from pipeline.training.batch import start_of_sequence
 from pipeline.training.devices import Devices
@@ -34,6 +35,8 @@ from pipeline.training.phase_cache import PhaseCache, saved_step
 from pipeline.training.phase_tuning import PhaseTuner
 from pipeline.training.rehearsal import Rehearsal, trial_settings
 from pipeline.training.saved_steps import SavedStep
+from pipeline.training.schedule import Schedule
+from pipeline.training.trainer import PartlyApplied
 from pipeline.training.training_state import TrainingState
 from pipeline.training.windows import Windows
 
@@ -58,14 +61,38 @@ def run(
     For a trial, see rehearsal.py.
     """
     data = TrainingData.read(clips, maps, optical_flow, dataset, p.validation)
-    is_trial = context.trial is not None
-    settings = trial_settings(p, int(data.training["num_frames"].max())) if is_trial else p
     devices = Devices(context.device)
     torch.backends.cudnn.benchmark = True
     if context.device == "cuda" and p.precision == "bfloat16" and gpu_checks.half_precision() != "bfloat16":
         notice("warning: this GPU only emulates bfloat16, which needs far more memory: set train.precision to float16")
+    failed_phases: list[int] = []
+    while True:
+        try:
+            return _train(data, p, devices, context, image, network, reader, failed_phases)
+        except PartlyApplied as failure:
+            log.say(f"{context.title}: {failure}, so training resumes from its last save, and this phase is not tuned")
+            failed_phases.append(Schedule(p.phases(), max_frames=1).phase_of(failure.step))
+        release_memory()  # only now, because the traceback refers to the networks
+
+
+def _train(
+    data: TrainingData,
+    p: params.Train,
+    devices: Devices,
+    context: TrainingContext,
+    image: params.TrainImageGenerator | None,
+    network: type[FrameGenerator],
+    reader: type[Windows],
+    failed_phases: list[int],
+) -> Windows:
+    """Builds the networks, and trains them from the last saved state."""
+    is_trial = context.trial is not None
+    settings = trial_settings(p, int(data.training["num_frames"].max())) if is_trial else p
     start = restore(settings, devices, context if reader is Windows else replace(context, phases=None))
-    fitting_phases = _probe_memory(p, data, devices, context, start.step, network, image) if reader is Windows else []
+    networks = {"network": network, "image": image and image.generator}
+    fitting_phases, shares = (
+        _probe_memory(p, data, devices, context, start.step, networks) if reader is Windows else ([], {})
+    )
     training = build(settings, data, devices, context.work, image=image, network=network, reader=reader)
     training = replace(training, phases_without_checkpointing=fitting_phases)
     state = resume(training, start, context.title)
@@ -73,7 +100,7 @@ def run(
         if is_trial:
             _rehearse(training, state, p, context)
         else:
-            fit(training, state, context, networks={"network": network, "image": image and image.generator})
+            fit(training, state, context, PhaseTuner(training, context.title, networks, shares, failed_phases))
             _write_findings(training, state, context)
     save(training, state, data, context.out, is_early=not is_trial and state.step < p.total_steps)
     return training.parts[0].windows
@@ -108,28 +135,23 @@ def restore(p: params.Train, devices: Devices, context: TrainingContext) -> Star
 
 
 def _probe_memory(
-    p: params.Train,
-    data: TrainingData,
-    devices: Devices,
-    context: TrainingContext,
-    done: int,
-    network: type[FrameGenerator],
-    image: params.TrainImageGenerator | None,
-) -> list[int]:
-    """Returns the phases that do without checkpointing. Raises InputError if one does not fit, except in a trial."""
+    p: params.Train, data: TrainingData, devices: Devices, context: TrainingContext, done: int, networks: dict[str, Any]
+) -> tuple[list[int], dict[int, float]]:
+    """Returns the phases that do without checkpointing, and the share of the GPU's memory that each phase needs.
+
+    Raises InputError if one does not fit, except in a trial.
+    """
     if context.device != "cuda":
-        return []
-    measure = measure_on_gpu(data.training, data.kind, devices, network=network, image=image and image.generator)
-    probe = MemoryProbe(
-        measure, devices, done, section="train_image_generator" if image and network is VideoGenerator else "train"
-    )
+        return [], {}
+    section = "train_image_generator" if networks["image"] and networks["network"] is VideoGenerator else "train"
+    probe = MemoryProbe(measure_on_gpu(data.training, data.kind, devices, **networks), devices, done, section)
     fitting_phases = probe.phases_without_checkpointing(p)
     if not context.trial:
         probe.refuse_too_large(p, fitting=fitting_phases)
     if fitting_phases and devices.is_main:
         numbers = ", ".join(str(phase + 1) for phase in fitting_phases)
         log.say(f"{context.title}: the phases without checkpointing are {numbers}, of {len(p.phases())}")
-    return fitting_phases
+    return fitting_phases, probe.shares
 
 
 def resume(training: Training, start: StartingPoint, stage: str) -> TrainingState:
@@ -144,12 +166,12 @@ def resume(training: Training, start: StartingPoint, stage: str) -> TrainingStat
     return state
 
 
-def fit(training: Training, state: TrainingState, context: TrainingContext, *, networks: dict[str, Any]) -> None:
-    """Takes the remaining steps. A signal waits until the state is saved. See PhaseTuner for `networks`."""
+def fit(training: Training, state: TrainingState, context: TrainingContext, tuner: PhaseTuner) -> None:
+    """Takes the remaining steps. A signal waits until the state is saved."""
     with delayed_signals() as signals, _monitoring(training, state, context, with_bar=True) as monitor:
-        tuner = PhaseTuner(training, context.title, networks, lambda: bool(signals))
-        batches = tuner.batches if context.device == "cuda" and context.tunes else training.batches
-        steps = batches(range(state.step + 1, training.schedule.steps + 1))
+        numbers = range(state.step + 1, training.schedule.steps + 1)
+        is_tuned = context.device == "cuda" and context.tunes
+        steps = tuner.batches(numbers, lambda: bool(signals)) if is_tuned else training.batches(numbers)
         loop.fit(training, steps, state=state, monitor=monitor, signals=signals)
 
 
@@ -157,7 +179,7 @@ def _rehearse(training: Training, state: TrainingState, p: params.Train, context
     """Takes a few steps of each phase. `p` are the settings of the real training."""
     assert context.trial
     with _monitoring(training, state, context, with_bar=False) as monitor:
-        take_steps = partial(loop.fit, training, state=state, monitor=monitor, signals=[])
+        take_steps = partial(loop.fit, training, state=state, monitor=monitor, signals=[], is_rehearsal=True)
         periodic_work = monitor.periodic_work if monitor else {}
         Rehearsal(take_steps, training, state, p, context.title, periodic_work).run(context.trial)
 

@@ -37,6 +37,14 @@ class Diverged(InputError):
     """A loss or a gradient is NaN or infinite, or the generator has collapsed."""
 
 
+class PartlyApplied(Exception):
+    """A tuned step has failed, perhaps after an optimizer changed its weights. The trainer is no longer usable."""
+
+    def __init__(self, problem: str, step: int) -> None:
+        super().__init__(problem)
+        self.step = step
+
+
 @dataclass
 class Trainer:
     """The networks and optimizers of a training. `step` updates them."""
@@ -58,8 +66,10 @@ class Trainer:
     kind: MapKind
     """Describes the generator's input."""
     tuning: Tuning = PLAIN
+    graphs: Graphs | None = None
     _fallback: Tuning | None = None
-    _graphs: Graphs | None = None
+    _is_updating: bool = False
+    """Whether an optimizer may have begun the current step."""
 
     def result(self) -> FrameGenerator:
         """Returns the generator to save and validate: the moving average, if there is one."""
@@ -120,32 +130,41 @@ class Trainer:
     def tune(self, tuning: Tuning, fallback: Tuning | None = None) -> None:
         """Applies to the following steps, which must be of one phase, with no state loaded between them.
 
-        With a `fallback`, a step that fails is repeated with that, and so are all later steps.
+        With a `fallback`, a step that fails is repeated with that, and so are all later steps. If an optimizer may have
+        stepped, it raises PartlyApplied instead.
         """
-        self.tuning, self._fallback, self._graphs = tuning, fallback, Graphs() if tuning.replayed else None
+        self.tuning, self._fallback, self.graphs = tuning, fallback, Graphs() if tuning.replayed else None
 
     def _run[Result](
         self, function: Callable[[StepInput, Terms], Result], step_input: StepInput, numbers: Terms, *key: Hashable
     ) -> Result:
         """Calls the function, or replays it. `key` tells apart the steps in which it does different things."""
+        self._is_updating = False
         try:
-            if not self._graphs:
+            if not self.graphs:
                 return function(step_input, numbers)
             batch = replace(step_input.batch, for_test_loss=None, for_aucs=None, data_wait=None)
-            return self._graphs.run(
+            return self.graphs.run(
                 lambda own: function(StepInput(step_input.step, *own[:2]), own[2]),
                 (batch, step_input.carried, numbers),
                 (function.__name__, key),
+                before_replay=self._note_replay,
             )
         except Exception as error:
             if self._fallback is None or self._fallback == self.tuning:
                 raise
             problem = f"step {step_input.step.number} has failed with {self.tuning} ({one_line(error)})"
+            if self._is_updating:
+                raise PartlyApplied(problem, step_input.step.number) from error
             log.say(f"{problem}, so this phase continues with {self._fallback}")
             self.tune(self._fallback)
         for network in (self.generator, self.discriminators):
             network.zero_grad()
         return function(step_input, numbers)
+
+    def _note_replay(self) -> None:
+        """The optimizers are a part of each graph that computes gradients."""
+        self._is_updating = torch.is_grad_enabled()
 
     def _set_checkpointing(self, *, is_on: bool) -> None:
         """With `checkpointing: auto`, it differs between the phases."""
@@ -168,8 +187,9 @@ class Trainer:
             values[f"{name}_gradient"] = _unscaled(nn.utils.get_total_norm(gradients), self.scaler)
             if not scheduler:
                 _set_learning_rates(optimizer, step, _rate(name, step, p))
-            is_captured = bool(self._graphs and self._graphs.is_capturing)
+            is_captured = bool(self.graphs and self.graphs.is_capturing)
             on_gpu = {"lr": rates[name], "capturable": is_captured} if name in rates else {}
+            self._is_updating = True
             with _scaled_rates(optimizer, p.learning_rate_scale, on_gpu):
                 self.scaler.step(optimizer)
             optimizer.zero_grad()  # now, because the next step needs the memory

@@ -192,7 +192,7 @@ def test_a_training_switches_to_auto_and_recomputes_only_in_the_other_phases(fol
         folder.train("auto", **PHASES, checkpointing=True, stop_at=2)
         monkeypatch.setattr(Trainer, "step", record)
         monkeypatch.setattr(blocks, "checkpoint", lambda *a, **k: recomputing.add(steps[-1]) or checkpoint(*a, **k))
-        monkeypatch.setattr("pipeline.training.train._probe_memory", lambda *_: [1])
+        monkeypatch.setattr("pipeline.training.train._probe_memory", lambda *_: ([1], {}))
         switched = weights(folder.train("auto", **PHASES, checkpointing="auto"))
     assert steps == [3, 4, 5, 6, 7, 8, 9] and recomputing == {3, 6, 7, 8, 9}
     torch.testing.assert_close(switched, expected, rtol=0, atol=1e-6)
