@@ -1,3 +1,4 @@
+import inspect
 import os
 import signal
 import sys
@@ -92,6 +93,7 @@ def test_no_process_starts_if_graphs_do_not_fit_and_the_peak_of_the_stage_stays(
 def test_graphs_keep_their_copies_within_a_budget_of_bytes(monkeypatch):
     """The budget is 1000 bytes, and each kind of call needs twice its 40 to 160."""
     monkeypatch.setattr(torch.cuda, "mem_get_info", lambda: (10_000, 10_000))
+    monkeypatch.setattr(Graphs, "_capture", inspect.unwrap(Graphs._capture))  # its type is checked, but is a stand-in
     for name, stand_in in fake_graphs.STAND_INS.items():
         monkeypatch.setattr(torch.cuda, name, stand_in)
     graphs, before = Graphs(), fake_graphs.COUNTS["replays"]
