@@ -3,14 +3,18 @@
 """
 
 import shutil
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from io import BytesIO
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import numpy as np
 from PIL import Image, ImageDraw, ImageFont
+from playwright.sync_api import Page, sync_playwright
 
-from benchmarks.vid2vid_apps.edit_page import Editor, opened
 from pipeline import paths
 from pipeline.io.video import Video
 from vid2vid_apps.edit.demos import CLICK_ON_WOMAN, MARKED_FRAME
@@ -18,8 +22,43 @@ from vid2vid_apps.edit.demos import CLICK_ON_WOMAN, MARKED_FRAME
 POINTER = np.array([(0, 0), (0, 24), (6, 19), (10, 28), (14, 26), (10, 18), (18, 18)])
 WALL = (92, 300), (362, 302), (360, 412), (90, 408)
 """The corners of the logo in the marked frame."""
-STEP = 70
+STEP, PATIENCE = 70, 600_000
 """In milliseconds."""
+
+
+class Editor:
+    def __init__(self, page: Page, video: Video) -> None:
+        self.page, self.video = page, video
+        self._module = page.evaluate_handle("import('./model.js')")
+
+    def until(self, condition: str) -> None:
+        self.page.wait_for_function(
+            f"({{ model, isIn }}) => {condition}", arg=self._module, polling=20, timeout=PATIENCE
+        )
+
+    def release(self) -> int:
+        """Returns the revision of the change."""
+        with self.page.expect_response("**/changes/*", timeout=PATIENCE) as answer:
+            self.page.mouse.up()
+        return int(answer.value.json()["revision"])
+
+
+@contextmanager
+def opened(video: Video, width: int, height: int) -> Iterator[Editor]:
+    """Runs `vid2vid edit` in an empty project, and opens its page in Chromium."""
+    with sync_playwright() as playwright, TemporaryDirectory() as project:
+        browser = playwright.chromium.launch(
+            executable_path=shutil.which("chromium"), args=["--no-sandbox", "--disable-gpu"]
+        )
+        page = browser.new_page(viewport={"width": width, "height": height})
+        command = [sys.executable, "-m", "pipeline", "edit", str(video.path.resolve()), "--no-browser"]
+        with subprocess.Popen(command, cwd=project, stdout=subprocess.PIPE, text=True) as server:
+            try:
+                page.goto(next(line.split()[0] for line in server.stdout or () if line.startswith("http")))
+                page.wait_for_selector('#picture[data-frame="0"]')
+                yield Editor(page, video)
+            finally:
+                server.terminate()
 
 
 class Film:
@@ -94,7 +133,7 @@ def record(film: Film) -> None:
 if __name__ == "__main__":
     with TemporaryDirectory() as folder:
         video = Video(shutil.copyfile(paths.DATA / "demo-remove.mp4", Path(folder, "park.mp4")))
-        with opened(video, 1120, 700) as (editor, _, _):
+        with opened(video, 1120, 700) as editor:
             record(film := Film(editor))
     first, *others = film.frames
     first.save(

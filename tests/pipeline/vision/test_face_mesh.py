@@ -1,5 +1,6 @@
 """The face mesh on real frames."""
 
+import json
 from itertools import islice
 from pathlib import Path
 
@@ -7,8 +8,8 @@ import cv2
 import numpy as np
 import pytest
 
-from benchmarks import extraction
 from pipeline.io import video
+from pipeline.io.images import read_frames
 from pipeline.vision import face_mesh, face_tracking
 
 MIRRORED = [
@@ -49,8 +50,24 @@ def test_landmarks_follow_mirrored_and_rotated_faces(talking):
             assert np.linalg.norm(found - wanted, axis=1).mean() < 0.03 * np.linalg.norm(wanted[36] - wanted[45])
 
 
+def landmark_error(rgb, person):
+    """The mean distance from COCO-WholeBody's landmarks, relative to the distance of the outer corners of the eyes."""
+    truth = np.reshape(person["face_kpts"], (68, 3))[:, :2]
+    x, y = truth.mean(axis=0)
+    (faces,) = face_tracking.detect_faces([rgb], 1).values()
+    detected = (face for face in faces if face.left < x < face.right and face.top < y < face.bottom)
+    left, top, width, height = person["face_box"]
+    points = face_mesh.landmarks(rgb, next(detected, face_tracking.FaceBox(left, top, left + width, top + height)))
+    return np.linalg.norm(points - truth, axis=1).mean() / np.linalg.norm(truth[36] - truth[45])
+
+
 def test_landmarks_are_close_to_manual_annotations(shared_data):
-    errors = [float(row[-1]) for row in extraction.edges(shared_data)]  # relative to the distance of the eyes
+    folder = shared_data / "frames/coco"
+    errors = []
+    for person in json.loads((folder / "test_coco_wholebody.json").read_text())["annotations"]:
+        photo = folder / f"{person['image_id']:012d}.jpg"
+        if person["face_valid"] and photo.is_file():
+            errors.append(landmark_error(next(read_frames([photo])), person))
     assert len(errors) == 3 and max(errors) < 0.12 and sum(errors) / 3 < 0.09
 
 
