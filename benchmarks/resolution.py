@@ -1,57 +1,59 @@
-"""Trains models with `--quick` at 480p, and scores them at that resolution.
+"""Trains models for denoising and upscaling with `--quick` at 480p, and scores them on two unseen shots of DAVIS.
 
-python -m benchmarks.resolution --paper 2k 2k-long face=VIDEO street=FOLDER person=VIDEO
+denoising   Gaussian noise with sigma 20, beside FFmpeg's nlmeans
+upscaling   4x, beside bicubic interpolation
 
-2k          pretrained/street-2k on unseen rendered streets at 2048x1024, without training
-2k-long     30 seconds of such a street, which take up to an hour
-TASK=PATH   trains on this footage, and scores the last 30 test frames
-
-python -m benchmarks.resolution FOLDER [ROW ...]
-
-FOLDER has a folder for each shot, with video.mp4. The rows are:
-
-denoising   Gaussian noise with sigma 20. Trained on six shots and scored on two others, beside FFmpeg's nlmeans
-upscaling   4x, on the same shots, beside bicubic interpolation
-colour      grey to colour. Trained on the first 48 frames of a shot, and scored on its last 12
-edges       edges to video, on the same frames
-long        plays one shot forwards and backwards for 600 frames through each model, and denoises frames of 4K
-
-Flicker is the change of the error along the real optical flow, in levels of 255. `alone` is the same model without
-past frames. Each row of DAVIS takes about five minutes on 2 cores.
+Flicker is the change of the error along the real optical flow, in levels of 255.
+Each row takes about five minutes on 2 cores.
 """
 
 import argparse
 import json
-import resource
+import subprocess
+import sys
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import chdir, nullcontext
 from dataclasses import dataclass
-from itertools import chain, cycle, islice
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import av.filter
 import cv2
 import numpy as np
-import psutil  # type: ignore[import-untyped]
 
 import vid2vid
-from benchmarks.deployments import vid2vid as command
 from benchmarks.measure import print_table
-from benchmarks.paper_tasks import COLUMNS, Video, flicker, parse_row, psnr
+from flows import environment
 from pipeline import paths
+from pipeline.io.images.pixels import Picture
 from pipeline.runtime import determinism
 from pipeline.runtime.resources import cores
-from pipeline.vision import visualize
+from pipeline.vision import visualize, warping
 
 TRAINING_SHOTS = ("blackswan", "camel", "dog", "drift-straight", "horsejump-high", "scooter-black")
+TEST_SHOTS = ("libby", "car-shadow")
 TRAINING_FRAMES = 30
 TEST_FRAMES = 12
 WIDTH = 848
-LONG_FRAMES = 600
 NLMEANS = "s=8:p=5:r=11"
 """The best of the strengths 6, 8 and 11 on the scored frames."""
+
+Video = list[Picture]
+
+
+def psnr(made: Iterable[Picture], real: Iterable[Picture]) -> float:
+    return float(np.mean([cv2.PSNR(*pair) for pair in zip(made, real, strict=True)]))
+
+
+def flicker(made: Video, real: Video) -> float:
+    errors = [fake.astype(np.float32) - true for fake, true in zip(made, real, strict=True)]
+    grey = [cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY) for rgb in real]
+    changes = [
+        errors[t] - warping.warped(errors[t - 1], warping.optical_flow(grey[t], grey[t - 1]), cv2.INTER_CUBIC)
+        for t in range(4, len(real), 3)
+    ]
+    return float(np.abs(changes).mean())
 
 
 def add_noise(frames: Video) -> Video:
@@ -66,10 +68,6 @@ def downscale(frames: Video) -> Video:
 
 def bicubic(frames: Video) -> Video:
     return [cv2.resize(rgb, None, fx=4, fy=4, interpolation=cv2.INTER_CUBIC) for rgb in frames]
-
-
-def to_grey(frames: Video) -> Video:
-    return [cv2.cvtColor(cv2.cvtColor(rgb, cv2.COLOR_RGB2GRAY), cv2.COLOR_GRAY2RGB) for rgb in frames]
 
 
 def nlmeans(frames: Video) -> Video:
@@ -90,18 +88,10 @@ def nlmeans(frames: Video) -> Video:
 class Row:
     degrade: Callable[[Video], Video]
     """Makes the input of a target."""
-    peer: Callable[[Video], Video] | None = None
-    """What the model is compared with."""
-    has_unseen_shots: bool = False
-    task: str = "pairs"
+    baseline: Callable[[Video], Video]
 
 
-ROWS = {
-    "denoising": Row(add_noise, nlmeans, has_unseen_shots=True),
-    "upscaling": Row(downscale, bicubic, has_unseen_shots=True),
-    "colour": Row(to_grey, list),
-    "edges": Row(list, task="edges"),
-}
+ROWS = {"denoising": Row(add_noise, nlmeans), "upscaling": Row(downscale, bicubic)}
 
 
 def read(folder: Path, shot: str) -> Video:
@@ -113,16 +103,21 @@ def write_frames(folder: Path, frames: Video) -> None:
         visualize.save(folder / f"{t:03d}.png", rgb)
 
 
+def command(*arguments: str) -> None:
+    """Runs a command of `vid2vid` in a new process, without a Prefect server."""
+    without_server = environment.variables(**{environment.API_URL: ""})
+    subprocess.run([sys.executable, "-m", "pipeline", *arguments], env=without_server, stdout=sys.stderr, check=True)
+
+
 def train(name: str, row: Row, splits: dict[str, dict[str, Video]]) -> float:
     """Adds and runs the dataset, unless the project has it. Returns the seconds of the run."""
     raw = Path("raw", name)
     if not raw.exists():
         for split, shots in splits.items():
             for shot, frames in shots.items():
-                write_frames(raw / (f"{split}_B" if row.task == "pairs" else split) / shot, frames)
-                if row.task == "pairs":
-                    write_frames(raw / f"{split}_A" / shot, row.degrade(frames))
-        command("new", str(raw), "--task", row.task, "--name", name, "--quick")
+                write_frames(raw / f"{split}_A" / shot, row.degrade(frames))
+                write_frames(raw / f"{split}_B" / shot, frames)
+        command("new", str(raw), "--task", "pairs", "--name", name, "--quick")
     start = time.perf_counter()
     command("run", name)
     return time.perf_counter() - start
@@ -137,76 +132,33 @@ def score(method: Callable[[Video], Video], row: Row, tests: list[Video]) -> lis
     return [*(f"{np.mean([measure(*pair) for pair in pairs]):.2f}" for measure in (psnr, flicker)), f"{seconds:.2f}"]
 
 
-def measure_row(name: str, folder: Path, shot: str, unseen: list[str]) -> Iterator[list[str]]:
+def measure_row(name: str, folder: Path) -> Iterator[list[str]]:
     row = ROWS[name]
-    if row.has_unseen_shots:
-        training = {one: read(folder, one)[:TRAINING_FRAMES] for one in TRAINING_SHOTS if one not in unseen}
-        tests = {one: read(folder, one)[:TEST_FRAMES] for one in unseen}
-    else:
-        frames = read(folder, shot)
-        training, tests = {shot: frames[:-TEST_FRAMES]}, {shot: frames[-TEST_FRAMES:]}
+    training = {shot: read(folder, shot)[:TRAINING_FRAMES] for shot in TRAINING_SHOTS}
+    tests = {shot: read(folder, shot)[:TEST_FRAMES] for shot in TEST_SHOTS}
     seconds = train(name, row, {"train": training, "test": tests})
     scores = json.loads((paths.stage(name, "evaluate") / "metrics.json").read_text())["vid2vid"]
     model = vid2vid.load(name)
-
-    def alone(frames: Video) -> Video:
-        return [next(model.translate([rgb])) for rgb in frames]
-
     of_run = [f"{scores['resnet_distance']:.3f}", f"{scores['sharpness']:.2f}", f"{seconds:.0f} s"]
     real = list(tests.values())
     yield [name, "vid2vid", *score(lambda frames: list(model.translate(frames)), row, real), *of_run]
-    yield [name, "alone", *score(alone, row, real), "", "", ""]
-    if row.peer:
-        yield [name, "input" if row.peer is list else row.peer.__name__, *score(row.peer, row, real), "", "", ""]
-
-
-def measure_long(name: str, real: Video) -> list[str]:
-    """Returns the PSNR of the first and the last pass, the memory after each, and the time."""
-    loop = [*real, *real[-2:0:-1]]
-    length = LONG_FRAMES // len(loop) * len(loop)
-    start, scores, memory = time.perf_counter(), [], []
-    made = vid2vid.load(name).translate(islice(cycle(ROWS[name].degrade(loop)), LONG_FRAMES))
-    for _ in range(length // len(loop)):
-        scores.append(psnr(islice(made, len(loop)), loop))
-        memory.append(psutil.Process().memory_info().rss / 1e9)
-    cells = [f"{values[0]:.2f}, {values[-1]:.2f}" for values in (scores, memory)]
-    return [name, *cells, f"{time.perf_counter() - start:.0f} s"]
-
-
-def peak_memory_at_4k(name: str, real: Video) -> float:
-    """Returns the peak memory of `vid2vid synthesize`, in GB. No earlier command may have needed more."""
-    write_frames(Path("4k"), ROWS[name].degrade([cv2.resize(rgb, (3840, 2160)) for rgb in real[:4]]))
-    command("synthesize", "--model", name, "--video", "4k", "--frames-per-second", "25", "--out", "4k.mp4")
-    return resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss / 1e6
+    yield [name, row.baseline.__name__, *score(row.baseline, row, real), "", "", ""]
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("folder", nargs="?", type=lambda text: Path(text).resolve())
-    parser.add_argument("rows", nargs="*", default=[*ROWS, "long"], metavar="ROW")
-    parser.add_argument("--shot", default="camel", help="for colour and edges")
-    parser.add_argument("--unseen", nargs="+", default=["libby", "car-shadow"], help="for denoising and upscaling")
+    parser = argparse.ArgumentParser(
+        prog="python -m benchmarks.resolution", description=__doc__, formatter_class=argparse.RawTextHelpFormatter
+    )
+    parser.add_argument("davis", metavar="DAVIS", type=Path, help="has a folder for each shot, with video.mp4")
+    parser.add_argument("rows", nargs="*", choices=ROWS, help="default: both")
     parser.add_argument("--project", type=Path, help="keep the datasets in this folder, or use those that it has")
-    parser.add_argument("--paper", nargs="+", type=parse_row, metavar="ROW", help="rows of the paper's tasks")
     parser.add_argument("--threads", type=int, default=min(2, cores()), help="for scoring")
     arguments = parser.parse_args()
-    if bool(arguments.folder) == bool(arguments.paper):
-        parser.error("give either FOLDER or --paper")
-    folder = arguments.folder
+    folder = arguments.davis.resolve()
     determinism.make_reproducible("cpu", arguments.threads)
     with nullcontext(arguments.project) if arguments.project else TemporaryDirectory() as project, chdir(project):
-        if arguments.paper:
-            return print_table(COLUMNS, chain.from_iterable(arguments.paper))
-        names = [name for name in arguments.rows if name in ROWS]
-        rows = [cells for name in names for cells in measure_row(name, folder, arguments.shot, arguments.unseen)]
-        print_table(["row", "method", "PSNR", "flicker", "s a frame", "distance", "sharpness", "run"], rows)
-        if "long" in arguments.rows:
-            trained = [name for name in ROWS if Path("raw", name).exists()]
-            shots = {name: arguments.unseen[0] if ROWS[name].has_unseen_shots else arguments.shot for name in trained}
-            rows = [measure_long(name, read(folder, shot)[-TEST_FRAMES:]) for name, shot in shots.items()]
-            print_table(["600 frames", "PSNR: first, last pass", "GB: first, last pass", "time"], rows)
-            if "denoising" in trained:
-                print(f"Denoising at 4K: {peak_memory_at_4k('denoising', read(folder, arguments.shot)):.1f} GB")
+        rows = [cells for name in arguments.rows or ROWS for cells in measure_row(name, folder)]
+    print_table(["row", "method", "PSNR", "flicker", "s a frame", "distance", "sharpness", "run"], rows)
 
 
 if __name__ == "__main__":

@@ -5,8 +5,8 @@ finished dataset.
 `python -m docs.picture demo-street`, `demo-edit` and `demo-portrait` use the results of these demos.
 `python -m docs.picture maps` uses a dataset named maps, which has all five.
 `python -m docs.picture denoising MODEL VIDEO` uses the model of `benchmarks.resolution`, and the juggler of SAM 2.
-`python -m docs.picture reference-frame MODEL VIDEO` uses a model of `benchmarks.reference_frame`, and SAM 2's coffee.
-`python -m docs.picture photograph MODEL VIDEO` uses the model of its row `poses`, and a take of the held-out signer.
+`python -m docs.picture reference-frame MODEL VIDEO` uses a model of `--task edges --reference`, and SAM 2's coffee.
+`python -m docs.picture photograph MODEL VIDEO` uses a model of `--task person --reference`, and an unseen signer.
 """
 
 import sys

@@ -56,10 +56,8 @@ FIGURES = {
     (README, "denoising"): (pairs(np.copy), LARGE, PAIRS, "f01596ac"),
     (README, "upscaling"): (pairs(lambda frames: frames[:, 2::4, 2::4]), LARGE, PAIRS, "1e17392f"),
     (README, "edges to video"): (write_video, LARGE, "--task edges", "02eefd67"),
-    ("Faces", "irises"): (write_video, LARGE, "--task face", "c3df97c1"),
     ("Pairs", "colour"): (pairs(grey), SMALL, f"{PAIRS} --resolution low", "4f5867c9"),
     ("Fine-tuning", "CamVid"): (write_labelled, SMALL, "--task street", "c8e7e61c"),
-    ("Places", "highway"): (write_video, LARGE, "--task street", "03dec6c6"),
 }
 
 

@@ -1,1 +1,0 @@
-"""Speed and accuracy of the applications. benchmarks/README.md lists the commands."""
