@@ -1,6 +1,6 @@
 """Remembers the state of all files after a run, so that the same run does nothing while none has changed.
 
-With thousands of clips, DVC takes many seconds to find that there is nothing to do: see benchmarks/idle_run.py.
+With thousands of clips, DVC takes many seconds to find that there is nothing to do.
 """
 
 import json

@@ -3,7 +3,6 @@
 The detail of a frame is carried along the optical flow, and compared with that of a later frame.
 Within a shot, it survives. Across a transition, it is gone.
 Fast motion loses detail, too, so each span of frames is compared with the spans before and after it.
-`python -m benchmarks.transitions` measures how well that works.
 """
 
 from collections import deque
