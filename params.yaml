@@ -219,6 +219,7 @@ train:
   preview_every: 50
   precision: float32   # float32 | bfloat16 | float16
   compile: false
+  accept_collapse: false
   checkpointing: false
   seed: 0
   quick: false

@@ -91,6 +91,9 @@ def migrate() -> set[Target]:
             left |= adoption.adopt(dataset, all_params)
             if paths.adopted_keys(dataset).is_file():
                 adoption.adopt_unfinished(dataset, all_params)
+                adoption.revoke_disproven(dataset, all_params)
+        with suppress(InputError):
+            adoption.track_imports(dataset, all_params)
     return left
 
 

@@ -66,7 +66,7 @@ def trainings(entry: params.Entry) -> Iterator[tuple[str, params.Train, dict[str
     for name in entry.tables.methods:
         if name != "vid2vid":
             p = METHODS[name].change(entry.train).for_comparison()
-            yield f"methods {name}", p, {"network": METHODS[name].network}
+            yield f"methods {name}", p, {"network": METHODS[name].network, "image": entry.image_generator_for(name)}
 
 
 def take_step(entry: params.Entry, p: params.Train) -> None:

@@ -16,6 +16,7 @@ import pytest
 from safetensors.numpy import load_file
 
 import vid2vid
+from flows import update
 from flows.run import run
 from pipeline import applications, paths
 from pipeline.commands.export_model import export
@@ -95,7 +96,8 @@ def test_an_update_computes_nothing_again(project, stored):
     all_params = open_copy(stored)
     stage_outputs.adopt_outputs(stored.name)
     checked_again = applications.needs(stored.application, all_params.entry(stored.name).source).versions
-    for stage in {"clips", *stored.unchanged_stages()} - checked_again.keys():
+    unproven = {"dataset", "train"} if stored == STREETS else ()  # it has neither dvc.lock nor made_by.json
+    for stage in {"clips", *stored.unchanged_stages()} - {*checked_again, *unproven}:
         keys = {job.key for job in jobs(stage, stored, all_params)}
         assert keys == set(stage_outputs.keys_in(paths.stage(stored.name, stage))), stage
 
@@ -243,7 +245,7 @@ def test_an_export_of_0_14_gives_the_frames_of_a_newer_one_with_its_weights(proj
 
 @pytest.mark.slow
 def test_a_new_export_of_a_stored_custom_generator_holds_its_import(project, capsys):
-    open_copy(CUSTOM)
+    open_copy(CUSTOM, updated=False)
     export(CUSTOM.name, Path("again"), onnx=False, size=None)
     assert "train.generator.code lacks generators/blocks.py" in capsys.readouterr().err
     shutil.rmtree("generators")
@@ -254,7 +256,11 @@ def test_a_new_export_of_a_stored_custom_generator_holds_its_import(project, cap
 
 @pytest.mark.slow
 def test_a_stopped_custom_generator_resumes_to_the_stored_weights(project, monkeypatch):
-    all_params = open_unfinished(CUSTOM)
+    open_copy(CUSTOM, updated=False)
+    shutil.copytree("unfinished", paths.store(), dirs_exist_ok=True)
+    shutil.rmtree(paths.stage(CUSTOM.name, "train"))
+    update.migrate()
+    all_params = load(paths.PARAMS)
     call_in_step(2, lambda: pytest.fail("a saved step is trained again"), monkeypatch)
     (job,) = jobs("train", CUSTOM, all_params)
     (out := project / "out").mkdir()

@@ -10,6 +10,7 @@ from fractions import Fraction
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 from jinja2 import Environment, StrictUndefined
 from PIL import Image
 
@@ -30,6 +31,7 @@ from pipeline.params.metrics import METRICS
 from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.conditions.landmarks import Landmarks
 from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.training import collapse
 from pipeline.vision import visualize
 
 TEMPLATE = Path(__file__).with_name("model_card.md.j2")
@@ -65,6 +67,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         Image.fromarray(_picture(dataset, clip["clip"], clip["start"], model)).save(folder / CARD_PICTURE, quality=90)
     seen = manifest.clips(paths.stage(dataset, "clips"), "train")
     width, height = model.full_size or example.size
+    losses = paths.losses(paths.stage(dataset, "train"))
     values = {
         "name": dataset,
         "licence": licence,
@@ -86,6 +89,7 @@ def write(dataset: str, folder: Path, licence: str | None, *, has_results: bool 
         "scores": scores,
         "tested_on": f"{scores['test'].get('footage', 'test footage')}.{describe_left_out(scores['test'])}",
         "record": provenance.summary(provenance.read(folder)),
+        "collapse": collapse.REMARK if losses.is_file() and collapse.has_collapsed(pd.read_csv(losses)) else "",
         "photographs": model.photographs(),
         "shows_person": kind.shows_person,
     }

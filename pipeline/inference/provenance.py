@@ -67,6 +67,11 @@ def edited_since_training(networks: Path, files: Iterable[Path]) -> list[Path]:
     return [file for file in files if file_sha256(file) not in hashes]
 
 
+def tracked_code(networks: Path) -> list[Path]:
+    """Returns the files of `train.generator.code` whose hashes the custom generator in this folder has recorded."""
+    return [*map(Path, json.loads((networks / "generator.json").read_text())["generator"].get("code", {}))]
+
+
 def copy_name(file: Path, generator: Path) -> str:
     """Returns the path in OWN_FILES of a file that a custom generator needs.
 

@@ -105,7 +105,9 @@ class Checkpoints(Section):
 class Train(PhaseSettings):
     """Settings of the last phase, and those that all phases share."""
 
-    not_in_key: ClassVar[frozenset[str]] = frozenset({"save_every", "checkpointing", "compile", "quick"})
+    not_in_key: ClassVar[frozenset[str]] = frozenset(
+        {"save_every", "checkpointing", "compile", "quick", "accept_collapse"}
+    )
 
     generator: Generator = Generator()
     refiner: RefinerTraining | None = None
@@ -191,6 +193,8 @@ class Train(PhaseSettings):
     compile: bool | Literal["auto"] = False
     """Use torch.compile, which takes minutes at the start of a phase. `auto` compiles the built-in networks on a GPU,
     in phases that are long enough to repay it. On a CPU, it gains nothing. Changing it restarts no training."""
+    accept_collapse: bool = False
+    """Keep a model whose test frames are flat or saturated, instead of stopping. Changing it restarts no training."""
     checkpointing: bool | Literal["auto"] = False
     """Use gradient checkpointing. It needs less memory, but computes frames twice. `auto` turns it off in phases that
     need less than 75 % of the GPU's memory without it; on a CPU, it means true."""

@@ -1,6 +1,7 @@
 """Assigns the results of an earlier release to today's keys: see engine/cache/adopted.py.
 
 Each stage is planned with the settings of its record. So a result whose entry has been edited since stays out of date.
+If neither the store nor dvc.lock has a record, the result itself must prove its settings: see own_records.py.
 """
 
 import json
@@ -10,8 +11,9 @@ from itertools import chain, combinations
 from typing import Any
 
 from pipeline import params, paths
+from pipeline.engine import versions
 from pipeline.engine.cache import adopted, stage_outputs
-from pipeline.engine.cache.adopted import Adoption
+from pipeline.engine.cache.adopted import UNPROVEN, Adoption
 from pipeline.engine.cache.records import RunRecord, locked_versions
 from pipeline.engine.cache.training_keys import TrainingKeys
 from pipeline.engine.declaration import Stage
@@ -20,14 +22,14 @@ from pipeline.engine.sequence_jobs import footage_hash
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import Target
 from pipeline.engine.unused_stages import is_unused
-from pipeline.errors import InputError
+from pipeline.errors import InputError, format_names
 from pipeline.io import arrays, dvc_lock, manifest
 from pipeline.io.recording import recording_files
 from pipeline.io.split_table import read_index
 from pipeline.io.store import Store
 from pipeline.params import earlier
 from pipeline.params.file import Params
-from pipeline.project import earlier_trainings
+from pipeline.project import earlier_trainings, edit_params, own_records
 from pipeline.runtime.hashing import key_of
 
 Rows = list[Adoption] | None
@@ -40,18 +42,49 @@ def adopt(dataset: str, all_params: Params) -> set[Target]:
     left = set[Target]()
     for stage in STAGES.values():
         last, locked = RunRecord.last(stage, dataset, store), stage_outputs.lock_entry(stage, dataset)
-        versions = locked_versions(locked, stage.name, dataset) if locked or not last else last.versions
-        has_older_clips = stage.per == "sequence" and versions.get("stage") != stage.version
-        if not last or ("cache_keys" in versions and not has_older_clips):
+        made_with = locked_versions(locked, stage.name, dataset) if locked or not last else last.versions
+        has_older_clips = stage.per == "sequence" and made_with.get("stage") != stage.version
+        if not last or ("cache_keys" in made_with and not has_older_clips):
             continue
         recompute = entry.recompute | {stage.name: last.recompute}
         entry = entry.model_copy(update=last.sections(entry) | {"recompute": recompute})
         found = (_of_clips if stage.per == "sequence" else _of_stage)(stage, dataset, all_params, entry, last)
-        if found is None:
+        if found is None or any(row.faults == UNPROVEN for row in found):
             left.add(Target(stage.name, dataset))
         if found or paths.manifest(paths.stage(dataset, "clips")).is_file():  # its table lets the dataset run again
             adopted.add(dataset, found or [])
     return left
+
+
+def revoke_disproven(dataset: str, all_params: Params) -> None:
+    """Compares an adopted model with its own record, which also corrects an earlier update."""
+    stored = {row.stored_key for row in adopted.read(dataset)}
+    if stored & stage_outputs.keys_in_use("train", dataset, Store(paths.store())):
+        planned = plan(STAGES["train"], dataset, all_params, Store(paths.store()))
+        for key in planned.keys.in_use & {*planned.chosen.values()}:
+            if own_records.is_disproven(planned):
+                rows = (row for row in adopted.read(dataset) if row.key and row.stored_key == key)
+                adopted.add(dataset, [Adoption("", key, UNPROVEN), *(Adoption(row.key, "") for row in rows)])
+
+
+def track_imports(dataset: str, all_params: Params) -> None:
+    """Adds the imports of an adopted generator to `code`, so that an edit of them makes its model out of date."""
+    if not (files := versions.untracked_imports(dataset, all_params)):
+        return
+    entry, store = all_params.entry(dataset), Store(paths.store())
+    generator = entry.train.generator.model_copy(update={"code": [*entry.train.generator.code, *files]})
+    tracking = all_params.with_entry(dataset, entry.model_copy(update={"train": entry.train.with_generator(generator)}))
+    for stage in (stage for stage in STAGES.values() if "train" in stage.section_names()):
+        with suppress(InputError):  # the stage cannot have run
+            before, after = (plan(stage, dataset, either, store) for either in (all_params, tracking))
+            current = {name: key for name, key in before.chosen.items() if key in before.keys.in_use}
+            adopted.add(dataset, [Adoption(_key(after, name), key) for name, key in current.items()])
+    with edit_params.editing() as content:
+        edit_params.put(content, ["datasets", dataset, "train", "generator", "code"], generator.code)
+    print(
+        f"{dataset}: train.generator.code now lists {format_names(files)}. "
+        f"If you have edited that since the training, run `vid2vid run {dataset} --recompute train`"
+    )
 
 
 def _of_clips(stage: Stage, dataset: str, all_params: Params, entry: params.Entry, last: RunRecord) -> Rows:
@@ -119,6 +152,8 @@ def _of_output(planned: StagePlan, last: RunRecord) -> Rows:
     folder = paths.stage(keys.dataset, keys.stage.name)
     if not last.has_same_files_and_code(planned) or (last.inputs is None and not _is_locked_output(planned)):
         return None
+    if keys.stage.section_names() and not last.settings and not own_records.is_proven(planned):
+        return [Adoption("", key, UNPROVEN) for key in last.keys]
     if keys.stage.per == "sequence":
         return [*_of_sequences(planned, last)]
     has_same_versions = all(
@@ -191,7 +226,7 @@ def _is_same_sequence(old: dict[str, Any], now: dict[str, Any] | None) -> bool:
 
 
 def _faults(attributes: dict[str, Any]) -> list[str]:
-    """Returns how a clip from before 0.18 differs from one that is cut today."""
+    """Returns how a stored clip differs from one that is cut today. Its record lacks the flag of each correction."""
     if "versions" in attributes or attributes.get("version", 1) > 1:
         return []
     kind, flags = attributes["source_kind"], attributes["inputs"]["parameters"]

@@ -17,7 +17,6 @@ from torch import Tensor
 from pipeline import params
 from pipeline.training.diagnostics import TEST_CYCLE
 from pipeline.training.losses import Terms
-from pipeline.training.schedule import TrainingStep
 
 PSNR, FLAT_PSNR, COLLAPSED = "test_psnr", "test_flat_psnr", "test_collapsed"
 MARGIN = 0.5
@@ -26,6 +25,7 @@ FLAT = 0.05
 """Frames are flat if their contrast is below this share of the real one."""
 SATURATED, MORE_SATURATED = 0.98, 0.3
 """Frames are saturated if the share of their values beyond the first number exceeds the real one by the second."""
+REMARK = "This model has collapsed: its test frames are flat or saturated, and no better than one colour."
 
 
 def measure(fake: Float[Tensor, "b 3 h w"], real: Float[Tensor, "b 3 h w"]) -> Terms:
@@ -37,27 +37,26 @@ def measure(fake: Float[Tensor, "b 3 h w"], real: Float[Tensor, "b 3 h w"]) -> T
     return {PSNR: psnr, FLAT_PSNR: flat_psnr, COLLAPSED: is_collapsed.float()}
 
 
-def is_new(losses: pd.DataFrame) -> bool:
-    """Returns whether all test windows of the last cycle have collapsed, unlike those of the cycle before.
-
-    So a resumed training does not stop again for the same collapse.
-    """
-    last, before = (_cycle(losses, back)[COLLAPSED] for back in (0, 1))
-    return bool(last.min() == 1 and before.min() != 1)  # the minimum of nothing is NaN
+def has_collapsed(losses: pd.DataFrame) -> bool:
+    """Returns whether all test windows of the last cycle have collapsed. A shorter training is not judged."""
+    is_judged = max(losses.get("step", ()), default=0) >= TEST_CYCLE
+    return is_judged and bool(_cycle(losses, 0)[COLLAPSED].min() == 1)  # the minimum of nothing is NaN
 
 
-def describe(step: TrainingStep, p: params.Train) -> str:
+def describe(step: int, p: params.Train) -> str:
     return (
-        f"the training has collapsed by step {step.number}: its test frames are flat or saturated, and no better than "
+        f"the training has collapsed by step {step}: its test frames are flat or saturated, and no better than "
         f"one colour. Lower the learning rates with train.learning_rate_scale: {p.learning_rate_scale / 10:g}, which "
-        "restarts all trainings of the dataset. This step is saved: to resume anyway, run it again"
+        "restarts all trainings of the dataset. This step is saved: to keep it anyway, set train.accept_collapse: true"
     )
 
 
 def remarks(losses: pd.DataFrame) -> list[str]:
     """Returns a sentence if the test frames of the last cycle are worse than a flat colour. The first cycle is free."""
+    if has_collapsed(losses):
+        return [REMARK]
     last = _cycle(losses, 0)
-    if _cycle(losses, 1).empty or not (last[PSNR].mean() < last[FLAT_PSNR].mean() or last[COLLAPSED].min() == 1):
+    if _cycle(losses, 1).empty or not last[PSNR].mean() < last[FLAT_PSNR].mean():
         return []
     return [
         "The test frames are no nearer to the real ones than one flat colour is. If the previews show that the model "

@@ -27,7 +27,7 @@ def rehearse(p: params.Train, kind: MapKind, size: tuple[int, int], device: str)
     for phase in shapes.values():
         new_steps = partial(LateSteps, p, kind, size, device, phase=phase, image=STAND_IN)
         steps = new_steps()
-        window, initial = steps.random_window(0), _weights(steps)
+        window, initial = steps.random_window(steps.late, seed=0), _weights(steps)
         steps.take(window, with_diagnostics=True)
     resumed = new_steps()
     with TemporaryDirectory() as work:

@@ -60,17 +60,17 @@ def fit(
         is_judged = step.number % diagnostics.TEST_CYCLE == 0 and not is_rehearsal
         # On a GPU, log each step one step later, because reading its terms waits for the GPU. Before saving, log all.
         _write_logs(unlogged, keep=0 if should_save or is_judged or devices.device.type == "cpu" else 1)
-        has_collapsed = is_judged and devices.any(_judge(training, state, monitor)) and step.number < schedule.steps
-        if should_save or has_collapsed:
+        if should_save:
             state.save()
-        if has_collapsed:
-            devices.wait()
-            raise Diverged(collapse.describe(step, training.p))
+        if is_judged:
+            _judge(training, state, monitor, is_saved=should_save)
         if is_stopping:
             _stop_together(state, monitor, signals)
             break
         del batch, step_input, fake  # the next batch needs the memory
     _write_logs(unlogged, keep=0)  # the steps of a trial end without a save
+    if not (is_rehearsal or signals):  # also if no step was left, so that a repeated command stops again
+        _judge(training, state, monitor, is_saved=True)
     # The last validation is not in the saved state, because a longer training would not have it.
     is_validated = any(row["step"] == state.step for row in state.validation)
     if monitor and training.p.validation.every and state.step == training.p.total_steps and not is_validated:
@@ -142,13 +142,16 @@ def _log(
         monitor.status.write(state.loss_table)
 
 
-def _judge(training: Training, state: TrainingState, monitor: Monitor | None) -> bool:
-    """Warns of bad test losses. Returns whether the training has collapsed."""
-    if not monitor:
-        return False
+def _judge(training: Training, state: TrainingState, monitor: Monitor | None, *, is_saved: bool) -> None:
+    """Saves the state and raises Diverged if the training has collapsed. Otherwise, warns of bad test losses."""
     losses = state.loss_table()
-    warn([*diagnostics.rise_remarks(losses, training.p), *collapse.remarks(losses)], monitor.name)
-    return collapse.is_new(losses)
+    if not training.p.accept_collapse and training.devices.any(bool(monitor) and collapse.has_collapsed(losses)):
+        if not is_saved:
+            state.save()
+        training.devices.wait()
+        raise Diverged(collapse.describe(state.step, training.p))
+    if monitor and state.step < training.schedule.steps:  # the last warnings are among the remarks
+        warn([*diagnostics.rise_remarks(losses, training.p), *collapse.remarks(losses)], monitor.name)
 
 
 def _validate(training: Training, state: TrainingState, monitor: Monitor) -> None:

@@ -23,12 +23,13 @@ from pipeline.io import manifest, outputs
 from pipeline.params import yaml_file
 from pipeline.params.file import load
 from pipeline.preprocessing.clips.sources import find_sequences
-from pipeline.project import create, edit_params, stage_files
+from pipeline.project import adoption, create, edit_params, own_records, stage_files
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params
 from tests.support.stored_projects import (
     BASE,
     CUSTOM,
     DRIVE,
+    FILM,
     LABELLED,
     STORED,
     STREETS,
@@ -77,7 +78,66 @@ def test_a_project_opens_without_an_update_and_nothing_is_retrained_after_it(sto
     with pytest.raises(InputError, match="run `vid2vid update`"):
         outdated(stored.name)
     update.migrate()
-    assert not outdated(stored.name, "train" if has_model else "dataset")
+    steps = outdated(stored.name, "train" if has_model else "dataset")
+    if stored is STREETS:  # it has no dvc.lock, and its model records no settings
+        assert "clips" not in steps and "`vid2vid run small --recompute " in next(iter(steps.values())).problem
+    else:
+        assert not steps
+
+
+@pytest.mark.parametrize("stored", [one for one in STORED if one not in (STREETS, FILM)], ids=str)
+def test_without_any_lock_or_record_a_model_and_its_clips_prove_their_settings(stored):
+    open_copy(stored, updated=False)
+    paths.DVC_LOCK.unlink()
+    update.migrate()
+    assert not outdated(stored.name)
+
+
+@pytest.mark.parametrize(
+    ("edit", "first"),
+    [
+        ({"train": {"steps": 999}}, "train"),
+        ({"edges": {"smooth": 2.0}}, "edges"),
+        ({"clips": {"width": 128}}, "clips"),
+    ],
+)
+def test_without_any_lock_or_record_an_edit_keeps_the_model_and_stops_the_run(edit, first):
+    before = open_copy(TYPED, updated=False).entry("typed")
+    paths.DVC_LOCK.unlink()
+    change("typed", **edit)
+    update.migrate()
+    with pytest.raises(InputError, match=f"{first}@typed .* nothing shows .*`vid2vid run typed --recompute {first}`"):
+        run.run("typed", stage="train", dry=True)
+    assert run.run("typed", stage="train", dry=True, recompute=first) == 0
+    change("typed", **{name: {key: getattr(before.section(name), key) for key in edit[name]} for name in edit})
+    update.migrate()
+    assert not outdated("typed")
+
+
+def test_a_model_that_an_earlier_update_has_adopted_under_other_settings_is_out_of_date():
+    open_copy(TYPED, updated=False)
+    paths.DVC_LOCK.unlink()
+    change("typed", train={"steps": 999})
+    with patch.multiple(own_records, is_proven=lambda _: True, is_disproven=lambda _: False):
+        update.migrate()
+    assert not outdated("typed")
+    with patch.object(adoption, "adopt", return_value=set()):
+        update.migrate()
+    assert "--recompute train" in outdated("typed")["train"].problem
+
+
+def test_an_edit_of_what_an_adopted_generator_imports_makes_its_model_out_of_date():
+    open_copy(CUSTOM, updated=False)
+    with patch.object(adoption, "track_imports"):
+        update.migrate()
+    with pytest.raises(InputError, match="run `vid2vid update`"):
+        outdated("custom")
+    update.migrate()
+    assert load(paths.PARAMS).entry("custom").train.generator.code == ["generators/blocks.py"]
+    assert not outdated("custom")
+    with Path("generators/blocks.py").open("a") as file:
+        file.write("EDITED = True\n")
+    assert [*outdated("custom")] == ["train"]
 
 
 @pytest.mark.parametrize("has_records", [False, True])

@@ -11,6 +11,9 @@ from pathlib import Path
 from pipeline import paths
 from pipeline.io import outputs
 
+UNPROVEN = "unproven"
+"""In place of `faults`, in a row without `key`: nothing shows that the result was made with the dataset's settings."""
+
 
 @dataclass(frozen=True, order=True)
 class Adoption:
@@ -41,6 +44,11 @@ def add(dataset: str, rows: list[Adoption]) -> None:
     with outputs.replacing(paths.adopted_keys(dataset)) as new, new.open("w", newline="", encoding="utf-8") as table:
         header = [field.name for field in fields(Adoption)]
         csv.writer(table, lineterminator="\n").writerows([header, *map(astuple, sorted(by_key.values()))])
+
+
+def unproven(dataset: str) -> set[str]:
+    rows = read(dataset)
+    return {row.stored_key for row in rows if row.faults == UNPROVEN} - {row.stored_key for row in rows if row.key}
 
 
 def usable_by(dataset: str) -> dict[str, str]:

@@ -121,8 +121,9 @@ class RunRecord:
 
 
 def _has_earlier_clips(dataset: str) -> bool:
-    file = next(paths.stage(dataset, "clips").glob("*/frames.zip"), None)
-    return file is not None and "versions" not in arrays.reading(file).attributes
+    attributes = (arrays.reading(file).attributes for file in paths.stage(dataset, "clips").glob("*/*.zip"))
+    record = next((values for values in attributes if "source_kind" in values), None)
+    return record is not None and "versions" not in record
 
 
 def _locked_hashes(lock_entry: dict[str, Any], dataset: str) -> dict[str, Any]:

@@ -47,17 +47,17 @@ class ModelRecord:
         sections = {name for stage in stages for name in STAGES[stage].section_names()}
         named = {name: file for section in sections for name, file in file_hashes.named_files(entry, section)}
         tables = filter(None, [params.palette_file(entry.source), params.other_paths(entry.source).get("sequences")])
-        others = [(_portable(str(file)), file) for file in (*(loss.path for loss in p.own_terms().values()), *tables)]
+        others = [(portable(str(file)), file) for file in (*(loss.path for loss in p.own_terms().values()), *tables)]
         copied = dict(copies := [*others, *generator_files(p.generator)])
         backends = {file for file in named.values() if file.suffix == ".py"} - {*copied.values()}
-        recorded = {_portable(str(file)): file for file in backends} | copied
+        recorded = {portable(str(file)): file for file in backends} | copied
         weights = keys.shared["weights"].get("train.initial_weights")
         machine = keys.all_params.machine
         values = {
             "steps": p.last_step,
             "dataset": {"key": inputs["dataset"].get("train", ""), "videos": count_training_videos(upstream.clips)},
             "footage": footage_hash(raw_files.last_scan(keys.dataset)),
-            "initial_weights": {_portable(p.initial_weights): weights} if weights else {},
+            "initial_weights": {portable(p.initial_weights): weights} if weights else {},
             "machine": {"device": machine.device, "threads": keys.threads, "devices": machine.devices},
             "versions": {"vid2vid": version("vid2vid-pipeline"), **keys.libraries},
             "own_files": {name: file_sha256(file) for name, file in sorted(recorded.items()) if file.is_file()},
@@ -123,7 +123,7 @@ def portable_settings(
 ) -> dict[str, Any]:
     """Returns all settings of these sections, without the paths of this machine and the name of the dataset."""
     values = entry.model_dump(include=set(sections))  # mode="json" would turn an infinite option into None
-    settings = _portable(
+    settings = portable(
         TypeAdapter(Any, config=ConfigDict(ser_json_inf_nan="constants")).dump_python(values, mode="json")
     )
     if entry.segmentation.weights_from == dataset:
@@ -131,12 +131,12 @@ def portable_settings(
     return dict(settings)
 
 
-def _portable(value: Any) -> Any:
+def portable(value: Any) -> Any:
     """Shortens each path outside of the project to its last name."""
     if isinstance(value, dict):
-        return {name: _portable(inner) for name, inner in value.items()}
+        return {name: portable(inner) for name, inner in value.items()}
     if isinstance(value, list):
-        return [_portable(inner) for inner in value]
+        return [portable(inner) for inner in value]
     if isinstance(value, str) and (ABSOLUTE_PATH.match(value) or ".." in Path(value).parts):
         return Path(value).name
     return value

@@ -10,7 +10,7 @@ from pipeline import paths
 from pipeline.errors import InputError
 from pipeline.inference import provenance
 from pipeline.inference.folder import ModelFolder, project_datasets
-from pipeline.inference.generator import is_custom, read_description
+from pipeline.inference.generator import is_custom
 from pipeline.inference.loading import open_folder
 from pipeline.inference.model import Model
 from pipeline.io.store import Store
@@ -43,8 +43,7 @@ def _require_trained_code(folder: ModelFolder) -> None:
     """An edit may be meant for these weights, or for the next training, so the user has to choose the file."""
     if not (folder.entry and folder.generator_file and is_custom(folder.networks)):
         return
-    tracked = read_description(folder.networks)["generator"].get("code", {})
-    files = filter(Path.is_file, [folder.generator_file, *map(Path, tracked)])
+    files = filter(Path.is_file, [folder.generator_file, *provenance.tracked_code(folder.networks)])
     if edited := provenance.edited_since_training(folder.networks, files):
         raise InputError(
             f"{edited[0]} was edited after {folder.name} was trained: run `vid2vid run {folder.name}`, undo the edit, "

@@ -15,11 +15,27 @@ def refusal(plan: StagePlan, missing: list[str], *, has_new_inputs: bool = False
     stage, dataset = plan.keys.stage, plan.keys.dataset
     if stage.name not in reachable(TRAININGS & STAGES.keys(), lambda name: STAGES[name].reads()):
         return ""
-    if not (problem := _lost(plan, missing) or ("" if has_new_inputs else _outdated_by_release(plan))):
+    if plan.keys.in_use & adopted.unproven(dataset):
+        problem = _unproven(plan) if missing else ""
+    else:
+        problem = _lost(plan, missing) or ("" if has_new_inputs else _outdated_by_release(plan))
+    if not problem:
         return ""
     return (
         f"{stage.name}@{dataset} {problem}. To recompute it, which replaces the model, run "
         f"`vid2vid run {dataset} --recompute {stage.name}`; `vid2vid export` saves the model first"
+    )
+
+
+def _unproven(plan: StagePlan) -> str:
+    keys = plan.keys
+    is_asked_for = any(map(keys.entry.recompute.get, reachable([keys.stage.name], lambda name: STAGES[name].reads())))
+    has_model = keys.stage.is_shared or paths.manifest(paths.stage(keys.dataset, "train")).is_file()
+    if is_asked_for or not has_model:
+        return ""
+    return (
+        "is of an earlier release, and nothing shows that it has the settings in params.yaml. "
+        "If you have changed them, restore them, and run `vid2vid update`"
     )
 
 

@@ -17,6 +17,7 @@ from pipeline.errors import InputError, NoUsableClips
 from pipeline.io import arrays, manifest, outputs, palettes, tables
 from pipeline.io.palettes import Palette
 from pipeline.preprocessing.conditions import reference
+from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import Maps
 
 POINTS = ("keypoints", "landmarks", "irises")
@@ -50,6 +51,8 @@ def run_split(
         _check_shapes(clip, arrays.reading(clips / clip / "frames.zip")["rgb"].shape[:3], files)
         if (own_kind := maps.for_clip(clip).kind) != kind:
             raise InputError(f"{clip}: the maps are {own_kind}, but those of {rows[0]['clip']} are {kind}")
+    if split == "train":
+        _require_varying_maps(rows, maps)
     if p.map_motion:
         _store_map_motion(rows, maps, context)
     pd.DataFrame(rows).to_parquet(context.out / f"{split}.parquet", index=False)
@@ -59,6 +62,23 @@ def run_split(
         classes = list(map(tables.escape_formula, names.values()))
         shares = pd.DataFrame({"id": list(names), "class": classes, "share": pixels[list(names)] / pixels.sum()})
         shares.to_csv(context.out / f"{split}_classes.csv", index=False, float_format="%.6f", lineterminator="\n")
+
+
+def _require_varying_maps(rows: list[dict[str, Any]], maps: Maps) -> None:
+    """Raises InputError if all pixels of all frames have the same maps. Most datasets pass with their first frame."""
+    if not maps.folders:
+        return
+    first: dict[str, np.ndarray] = {}
+    for row in rows:
+        for frame in maps.for_clip(row["clip"]).read_each_frame(range(row["start"], row["start"] + row["num_frames"])):
+            first = first or {name: values[0, 0] for name, values in frame.items()}
+            if any((values != first[name]).any() for name, values in frame.items()):
+                return
+    kind = maps.for_clip(rows[0]["clip"]).kind
+    remedy = "check the footage, and the settings that extract or read these maps"
+    if kind.has(EdgeCondition):
+        remedy = "if the footage is dim, lower the thresholds of canny, as in edges.options: {low: 10, high: 30}"
+    raise InputError(f"dataset: the maps ({kind}) are blank in all training clips, so nothing can be learned: {remedy}")
 
 
 def _store_map_motion(rows: list[dict[str, Any]], maps: Maps, context: StageContext) -> None:

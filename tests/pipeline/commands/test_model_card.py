@@ -43,6 +43,14 @@ def shared(project, monkeypatch) -> Path:
     return Path("shared")
 
 
+def test_the_card_of_a_collapsed_model_says_so(shared):
+    assert "collapsed" not in (shared / "README.md").read_text()
+    row = {"step": 160, "test_psnr": 9.0, "test_flat_psnr": 12.0, "test_collapsed": 1.0}
+    pd.DataFrame([row]).to_csv(paths.losses(paths.stage("smoke", "train")))
+    export_model.export("smoke", Path("collapsed"), onnx=False, size=None)
+    assert "**This model has collapsed: " in Path("collapsed/README.md").read_text()
+
+
 def test_the_card_says_what_the_model_saw_and_may_be_used_for(shared):
     header, card = (shared / "README.md").read_text().split("---\n", 2)[1:]
     assert header == "license: cc-by-4.0\ntags: [vid2vid, video-to-video]\n"

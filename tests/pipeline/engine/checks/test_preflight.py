@@ -36,7 +36,7 @@ def test_pck_needs_detr_whatever_a_stored_project_names():
 
 @pytest.mark.parametrize("dataset", ["sample-street", "smoke"])
 def test_built_in_data_sets_can_run(dataset):
-    preflight.check(STAGES["clips"], dataset, changed({}))
+    assert preflight.list_missing(set(STAGES), dataset, changed({})) == []
 
 
 @pytest.mark.parametrize(

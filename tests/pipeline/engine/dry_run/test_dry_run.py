@@ -1,6 +1,7 @@
 """`vid2vid run --dry` on projects that earlier releases made. test_drivers.py compares it with real runs."""
 
 import random
+import re
 import shutil
 import sys
 from pathlib import Path
@@ -27,7 +28,6 @@ from tests.support.stored_projects import (
     BASE,
     DRIVE,
     EDIT,
-    STREETS,
     TUNED,
     VIDEO,
     open_copy,
@@ -71,7 +71,7 @@ def test_a_finished_project_is_up_to_date_and_stays_as_it_is(drive, dry):  # noq
     assert {name for name in written if not name.startswith(".store/scans/")} == {"footage/third.mp4"}
 
 
-@pytest.mark.parametrize("stored", [STREETS, VIDEO, BASE, EDIT], ids=str)
+@pytest.mark.parametrize("stored", [VIDEO, BASE, EDIT], ids=str)
 def test_older_projects_are_up_to_date_up_to_the_training_and_raised_versions_are_named(dry, stored):  # noqa: F811
     open_copy(stored)
     last = next(stage for stage in ("report", "train", "dataset") if stage in stored.stages())
@@ -82,8 +82,8 @@ def test_older_projects_are_up_to_date_up_to_the_training_and_raised_versions_ar
 
 
 def test_a_raised_version_is_named(dry):  # noqa: F811
-    open_copy(STREETS)
-    assert dry("small")["synthesize"] == ("1 of 1 clip", "its version is 4 (was 1)")
+    open_copy(BASE)
+    assert re.match(rf"its version is \d+ \(was {BASE.version('report')}\)", dry("base")["report"][1])
 
 
 def test_a_setting_is_named_with_both_values_and_later_stages_name_the_earlier_ones(drive, dry):  # noqa: F811

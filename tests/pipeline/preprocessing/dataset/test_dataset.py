@@ -61,6 +61,25 @@ def test_a_class_name_is_no_formula(tmp_path, monkeypatch):
     assert pd.read_csv(table)["class"][0] == "'=1+1" and class_shares(table)["=1+1"] > 0
 
 
+def test_maps_that_are_blank_in_all_training_clips_stop_the_run(tmp_path):
+    clips = MappedClips(tmp_path, {"canny"})
+
+    def add(name, *, edge_in=()):
+        clips.add(name, "train", 4)
+        file = clips.folder("edges") / name / "edges.zip"
+        stored = arrays.reading(file)
+        edge, attributes = np.zeros_like(stored["edge"][:]), stored.attributes
+        edge[[*edge_in], 3, 5] = 255
+        arrays.close_files()
+        arrays.write(file, attributes, edge=edge)
+
+    add("dim")
+    with pytest.raises(InputError, match="blank in all training clips.*lower the thresholds of canny"):
+        run(clips)
+    add("lamp", edge_in=[3])
+    assert read_index(run(clips), "train")["clip"].tolist() == ["dim", "lamp"]
+
+
 def test_excluded_clips_are_left_out(tmp_path):
     clips = MappedClips(tmp_path, {"iuv"})
     clips.add("a", "train", 6)
