@@ -132,6 +132,12 @@ class Changes:
         mask, line = self._mask(thing, t), drawing.line(points, width, self._size)
         return self._put_mask(thing, t, cv2.max(mask, line) if add else cv2.min(mask, ~line))
 
+    def confirm_outline(self, t: int, thing: str) -> dict[str, Any]:
+        """Saves the tracked outline of frame t as a mask, which makes the frame sure."""
+        if not (mask := self._mask(thing, t)).any():
+            raise InputError(f"{thing} has no outline in this frame: click it, or press “It is not in this frame”")
+        return self._put_mask(thing, t, mask)
+
     def delete_mask(self, t: int, thing: str) -> None:
         """Deletes a thing's mask of frame t, unless it is its last one. The frame then follows another mask."""
         self._require_thing(thing)
@@ -301,8 +307,7 @@ class Changes:
         """Returns what the page shows of the thing."""
         if thing is None:
             return np.zeros(self._size[::-1], np.uint8)
-        followed = self._followed_thing(thing, t)
-        return followed.masks[t] if t in followed.masks else followed.mask(t)
+        return self._followed_thing(thing, t).shown_mask(t)
 
     def _put_mask(self, thing: str | None, t: int, mask: Mask) -> dict[str, Any]:
         files = self._files

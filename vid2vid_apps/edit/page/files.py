@@ -60,6 +60,8 @@ class Files:
         self.dataset, self.recording, self._set_source = dataset, recording, set_source
         self.lock = RLock()
         self.undoable, self.redoable = list[FileChanges](), list[FileChanges]()
+        self.check: Callable[[FileChanges], None] = lambda _: None
+        """Gets each step before it is written, also those of undo and redo. It raises an error to refuse one."""
         self._own = set[bytes]()
         """The hashes of what this page has written."""
         self._cache: dict[str, tuple[Any, Any]] = {}
@@ -153,6 +155,7 @@ class Files:
         own_folders = self.keyframes_folder.resolve(), self.things_folder.resolve()
         if outside := [file for file in step.files if not any(map(file.parent.resolve().is_relative_to, own_folders))]:
             raise InputError(f"{outside[0]} is not in the folders of {self.dataset}, so the page does not change it")
+        self.check(step)
         files = {file: file.read_bytes() if file.is_file() else None for file in step.files}
         things = {name: thing.as_settings() for name, thing in self.source().things.items()}
         before = FileChanges(

@@ -17,7 +17,15 @@ from vid2vid_apps.edit.things.thing import require_hidden
 
 STAGES = ("clips", "train", "synthesize", "evaluate", "report")
 """Those of an edit that take time."""
-ADVICE = "select {name}, click it where it is in view, and press “It is not in this frame” where it is not"
+ADVICE = (
+    "select {name} in the list, and go to frame {number}.\n"
+    "• If the outline fits it, press “Confirm the outline”.\n"
+    "• If it has no outline, or a part is missing, click each missing part.\n"
+    "• If nothing of it is in view, press “It is not in this frame”. "
+    "Then go to the last frame without it, and press “Absent until here” in the new range.\n"
+    "Repeat this in each frame that stays orange."
+)
+SPARED = " With “Everything else instead”, also click anything else that is inside the outline."
 STAGE_END = re.compile(r"\w+@\S+: \d+ computed, ")
 SUMMARY = re.compile(r"\w+@\S+  +\w|\d+ stages? ran, ")
 """The table of stages that follows an error."""
@@ -74,7 +82,9 @@ class PipelineRun:
         while not self._is_cancelled and self._preview.is_preparing(needed):
             time.sleep(0.1)
         if self.last_stage == "report":
-            require_hidden((thing for layers in self._preview.shots for thing in layers.things), ADVICE)
+            things = [thing for layers in self._preview.shots for thing in layers.things]
+            spares = any(thing.settings.do == "blur" and thing.settings.invert for thing in things)
+            require_hidden(things, ADVICE + SPARED if spares else ADVICE)
         command = [sys.executable, "-m", "pipeline", "run", self._preview.files.dataset, "--stage", self.last_stage]
         variables = os.environ | {progress.LOG_INTERVAL: "0.5", "PYTHONUNBUFFERED": "1"}
         with self._starting:

@@ -3,6 +3,7 @@
 import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
+from functools import partial
 from threading import Lock
 from typing import Any
 
@@ -11,7 +12,7 @@ from starlette.applications import Starlette
 from starlette.concurrency import run_in_threadpool
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
-from starlette.responses import JSONResponse, Response
+from starlette.responses import JSONResponse, PlainTextResponse, Response
 from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
@@ -21,6 +22,7 @@ from pipeline.web.local_page import guarded_application, reading_request
 from vid2vid_apps.edit.page import state
 from vid2vid_apps.edit.page.changes import Changes
 from vid2vid_apps.edit.page.preview import PAUSE_FACTOR, EditPreview
+from vid2vid_apps.edit.page.revealing import UnconfirmedError, require_confirmation
 from vid2vid_apps.edit.page.runs import PipelineRun
 from vid2vid_apps.edit.page.selection import ClickSelection
 
@@ -103,7 +105,10 @@ class Page:
         return JSONResponse({})
 
     async def _change(self, request: Request) -> Response:
-        """Calls a method of `Changes`. The answer has the revision of the state that shows the change."""
+        """Calls a method of `Changes`. The answer has the revision of the state that shows the change.
+
+        A change that can reveal something gets the status 409 and a question. Send it again with that as `confirmed`.
+        """
         self._require_own_page(request)
         name = request.path_params["name"]
         with reading_request():
@@ -111,17 +116,22 @@ class Page:
         if name.startswith("_") or not hasattr(Changes, name):
             raise HTTPException(404)
         self._require_frame(arguments.get("t", 0))
+        check = partial(require_confirmation, self._preview, arguments.pop("confirmed", ""))
 
         def change() -> dict[str, Any]:
             if name in ("click", "smaller"):
                 self._selection.wait()  # other changes can continue meanwhile
             with self._preview.jobs.paused(QUIET_SECONDS.get(name, 0.5)), self._changing:
                 self._require_no_run()
+                self._preview.files.check = check
                 answer = validate_call(getattr(self._changes, name))(**arguments)
                 self._preview.refresh()
                 return {**(answer or {}), "revision": self._preview.revision}
 
-        return JSONResponse(await run_in_threadpool(change))
+        try:
+            return JSONResponse(await run_in_threadpool(change))
+        except UnconfirmedError as question:
+            return PlainTextResponse(str(question), 409)
 
     def _start_or_cancel(self, request: Request) -> Response:
         self._require_own_page(request)

@@ -39,6 +39,10 @@ class FollowedSoFar(FollowedThing):
         needed = frames_around(t, self.shot) if super()._is_steadied(t) or self._is_blurred else [t]
         return self.job is None or all(other in self.masks or self._track_at(other) is not None for other in needed)
 
+    def shown_mask(self, t: int) -> Mask:
+        """Returns the mask whose outline the page shows. That of a blur has the parts that the tracker misses."""
+        return self.masks[t] if t in self.masks else self.safe_matte(t, self.mask(t))
+
     def matte(self, t: int, rgb: Picture) -> Mask:
         """Returns the matte, or only the mask for a thing whose edge is not seen.
 

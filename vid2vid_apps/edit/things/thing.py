@@ -23,8 +23,9 @@ from vid2vid_apps.shared.tracking.steady_matte import SteadyMattes, frames_aroun
 WHOLE = 0.9
 """A mask with less than this share of the area that it has in a nearby frame may lack a part, such as a head."""
 ADVICE = (
-    "where it is in view, add a mask such as {name}/frame_{number:04d}.png, and where it is not, list the frames in "
-    "source.things.{name}.absent as [[FIRST, LAST]]; `vid2vid edit` does both"
+    "where it is in view, even in part, add a mask of all of it beside its other masks, as {name}/frame_NUMBER.png; "
+    "list only the frames that show nothing of it in source.things.{name}.absent, as [[FIRST, LAST]], because "
+    "nothing is hidden there; `vid2vid edit` does both"
 )
 
 

@@ -62,7 +62,9 @@ def state_when(client, condition) -> dict:
 
 
 def change(client, method: str, **arguments):
-    return client.post(f"/changes/{method}", json=arguments)
+    """Confirms the question, if there is one."""
+    answer = client.post(f"/changes/{method}", json=arguments)
+    return change(client, method, **arguments | {"confirmed": answer.text}) if answer.status_code == 409 else answer
 
 
 def contents(folder: str | Path) -> dict[Path, bytes]:
@@ -121,6 +123,47 @@ def test_a_declaration_and_a_mask_never_share_a_frame(client):
     state_when(client, lambda found: not found["unfinished"])
     change(client, "mend", t=4, points=[[9, 9]], width=4, thing="stamp", add=True)
     assert load(paths.PARAMS).entry("shot").source.things["stamp"].absent == [[0, 0]]
+
+
+def test_nothing_is_taken_from_a_blur_or_a_removal_without_a_confirmation(client):
+    def saved():
+        return contents("data"), paths.PARAMS.read_text()
+
+    def question(method, **arguments):
+        state_when(client, is_finished)
+        before = saved()
+        answer = client.post(f"/changes/{method}", json=arguments | {"confirmed": "another question"})
+        assert answer.status_code == 409 and saved() == before
+        return answer.text.removesuffix(". The video can then show what is hidden now. Make this change?")
+
+    def without_question(method, **arguments):
+        state_when(client, is_finished)
+        assert client.post(f"/changes/{method}", json=arguments).status_code == 200
+
+    blur, stamp = {"do": "blur", "still": True}, {"thing": "stamp"}
+    for settings, loss in (
+        ({"frames": [0, 3]}, "will not be blurred in frames 4-5"),
+        ({"frames": [1, 5]}, "will not be blurred in frame 0"),
+        ({"absent": [[3, 5]]}, "will not be blurred in frames 3-5"),
+        ({"do": "mask"}, "will no longer be blurred"),
+        ({"invert": True}, "will no longer be blurred"),
+        ({"still": False}, "will be tracked, so its mask can move away"),
+        ({"strength": 0.5}, "will be blurred too weakly to hide a face"),
+    ):
+        assert question("set_thing", **stamp, settings=blur | settings) == f"“stamp” {loss}"
+    assert question("delete_thing", **stamp) == "“stamp” will no longer be blurred"
+    all_over = stamp | {"t": 2, "points": [[35, 55]], "width": 60}
+    assert question("mend", **all_over, add=False) == "“stamp” will not be blurred in 900 pixels of frame 2"
+
+    without_question("confirm_outline", **stamp, t=2)
+    np.testing.assert_array_equal(Image.open(STAMP / "frame_0002.png"), MASKS[0])
+    assert question("delete_mask", **stamp, t=2) == question("undo") == "“stamp” will lose its mask of frame 2"
+    without_question("mend", **all_over, add=True)
+    assert "pixels of frame 2" in question("undo")
+    without_question("set_thing", **stamp, settings=blur | {"do": "remove"})
+    assert "keep its shadow" in question("set_thing", **stamp, settings=blur | {"do": "remove", "shadow": False})
+    change(client, "set_thing", **stamp, settings=blur | {"invert": True})
+    assert question("mend", **all_over | {"t": 1}, add=True).startswith("Everything but “stamp” will not be blurred")
 
 
 def test_a_tab_of_another_video_changes_nothing(client):

@@ -3,6 +3,7 @@
 A red square crosses a wall, which passes the camera by 2 pixels in each frame.
 """
 
+import re
 from io import BytesIO
 from pathlib import Path
 
@@ -44,12 +45,24 @@ class Editor:
             self.page.mouse.move(*self.place(*point), steps=3)
         self.page.mouse.up()
 
-    def changing(self, action, *arguments):
-        """Returns when the page has the state after the change."""
-        with self.page.expect_response("**/changes/*", timeout=40_000) as answer:
+    def changing(self, action, *arguments, confirms=None):
+        """Returns when the page has the state after the change. `confirms`: words of the question that it must ask."""
+        questions = []
+        if confirms:
+            self.page.once("dialog", lambda dialog: (questions.append(dialog.message), dialog.accept()))
+        with self.page.expect_response(
+            lambda answer: "/changes/" in answer.url and not (confirms and answer.status == 409), timeout=40_000
+        ) as answer:
             action(*arguments)
+        assert not confirms or confirms in questions[0]
         assert answer.value.ok, answer.value.text()
         self.until(f"model.state.revision >= {answer.value.json()['revision']}")
+
+    def declining(self, action, *arguments):
+        """Returns the question that the page asks, and answers it with Cancel."""
+        with self.page.expect_event("dialog", lambda dialog: dialog.dismiss() is None, timeout=40_000) as dialog:
+            action(*arguments)
+        return dialog.value.message
 
     def until(self, condition):
         self.page.wait_for_function(
@@ -199,7 +212,7 @@ def test_a_clicked_thing_is_removed_corrected_and_saved(editor):
     assert cv2.PSNR(editor.seen(6), EMPTY[6]) > 30 > cv2.PSNR(FILMED[6], EMPTY[6]) + 5
 
     assert source().things["thing-1"].shadow
-    editor.changing(page.get_by_label("With its shadow").click)
+    editor.changing(page.get_by_label("With its shadow").click, confirms="keep its shadow")
     assert not source().things["thing-1"].shadow
     editor.until("!model.state.unfinished.length")
 
@@ -208,7 +221,7 @@ def test_a_clicked_thing_is_removed_corrected_and_saved(editor):
     mended = np.asarray(Image.open(paths.things("shot") / "thing-1/frame_0006.png"))
     assert min(mended[72, 105], mended[55, 105]) > 127
 
-    editor.changing(page.get_by_role("button", name="Cut out").click)
+    editor.changing(page.get_by_role("button", name="Cut out").click, confirms="no longer be removed")
     assert source().things["thing-1"].steady
     editor.until("!model.state.unfinished.length")
     tracks = {*paths.store().glob("*/*/track.npz")}
@@ -219,7 +232,12 @@ def test_a_clicked_thing_is_removed_corrected_and_saved(editor):
     assert tracks and {*paths.store().glob("*/*/track.npz")} == tracks
 
 
-@pytest.mark.parametrize("editor", [[*FILMED[2::-1], *EMPTY[3:5], *FILMED[5:]]], ids=["returns"], indirect=True)
+IN_VIEW = {0: 1, 1: 0, 4: 4, 6: 6, 7: 7}
+"""The square leaves twice. A frame in which it is in view -> that frame of FILMED."""
+RETURNING = [FILMED[IN_VIEW[t]] if t in IN_VIEW else EMPTY[t] for t in range(LENGTH)]
+
+
+@pytest.mark.parametrize("editor", [RETURNING], ids=["returns"], indirect=True)
 def test_a_blurred_thing_that_leaves_and_returns_is_saved_only_when_it_is_hidden(editor):
     page, blur = editor.page, editor.page.get_by_role("button", name="Blur")
 
@@ -231,36 +249,52 @@ def test_a_blurred_thing_that_leaves_and_returns_is_saved_only_when_it_is_hidden
         page.click("#run-close")
         return text
 
-    editor.changing(page.mouse.click, *editor.place(58, 55))
+    editor.changing(page.mouse.click, *editor.place(46, 55))
     editor.changing(blur.click)
     blur.click()
     page.get_by_label("Last frame").fill("")
     page.keyboard.press("Enter")
-    assert "thing-1 has no sure mask in frames 3-7:" in refusal()
+    advice = refusal()
+    assert "thing-1 has no sure mask in frames 2-7: select thing-1 in the list, and go to frame 2." in advice
     assert source().things["thing-1"].key_fields() == {"do": "blur"}
+    outline_fits, not_in_view, before_return = (
+        page.get_by_role("button", name=name, exact=True) for name in re.findall("“(.*?)”", advice)
+    )
 
+    editor.seen(6)  # it has an outline, so a click would cut it out of the blur
+    assert "pixels of frame 6" in editor.declining(page.mouse.click, *editor.place(106, 55))
+    assert "not be blurred in frame 7." in editor.declining(page.get_by_role("button", name="End here").click)
+    assert "no longer be tracked" in editor.declining(page.get_by_label("Do not track").click)
+    expect(page.get_by_label("Do not track")).not_to_be_checked()
+
+    editor.changing(outline_fits.click)
+    editor.seek(2)
+    editor.changing(not_in_view.click, confirms="will not be blurred in frame 2.")
     editor.seek(3)
-    editor.changing(page.get_by_role("button", name="It is not in this frame").click)
-    editor.seek(4)
-    editor.changing(page.locator(".absence").get_by_role("button", name="End here").click)
-    assert source().things["thing-1"].absent == [[3, 4]]
-    assert "no sure mask in frames 5-7:" in refusal()
+    editor.changing(before_return.click, confirms="will not be blurred in frame 3.")
+    editor.seek(5)
+    editor.changing(not_in_view.click, confirms="will not be blurred in frame 5.")
+    assert source().things["thing-1"].absent == [[2, 3], [5, 5]]
+    assert "no sure mask in frame 4:" in refusal()
     lane = page.evaluate(
         "[...Array(8).keys()].map(t => "
         "[...timeline.getContext('2d').getImageData((t + 0.2) * timeline.width / 8, 29, 1, 1).data])"
     )
-    assert [t for t, pixel in enumerate(lane) if pixel[:3] == [155, 162, 172]] == [3, 4]
+    assert [t for t, pixel in enumerate(lane) if pixel[:3] == [155, 162, 172]] == [2, 3, 5]
 
-    editor.seek(7)
-    editor.changing(page.mouse.click, *editor.place(118, 55))
+    editor.seen(4)
+    editor.changing(page.mouse.click, *editor.place(82, 55))
     page.click("#save")
     with page.expect_download(timeout=180_000) as download:
         page.get_by_text("Download shot-edited.mp4").click(timeout=180_000)
     saved = list(video.Video(download.value.path()))
-    for t, source_frame in {0: 2, 1: 1, 2: 0, 5: 5, 6: 6, 7: 7}.items():
-        inside = cv2.erode(MASKS[source_frame], np.ones((7, 7))) > 0
-        after, before = (cv2.Laplacian(rgb, cv2.CV_32F)[inside].std() for rgb in (saved[t], FILMED[source_frame]))
-        assert after < 0.2 * before
+    for t, frames in enumerate(zip(saved, RETURNING, strict=True)):
+        if t in IN_VIEW:
+            inside = cv2.erode(MASKS[IN_VIEW[t]], np.ones((7, 7))) > 0
+            after, before = (cv2.Laplacian(rgb, cv2.CV_32F)[inside].std() for rgb in frames)
+            assert after < 0.2 * before
+        else:
+            assert cv2.PSNR(*frames) > 30
 
 
 def test_a_thing_is_renamed_and_weakly_blurred(editor):
@@ -273,7 +307,7 @@ def test_a_thing_is_renamed_and_weakly_blurred(editor):
     page.keyboard.type("Bob Pike")  # B, P, I and others are also shortcuts
     editor.changing(page.keyboard.press, "Enter")
     expect(page.locator("#layers [aria-current=true] b")).to_have_text("Bob Pike")
-    editor.changing(page.get_by_label("Strength").fill, "0.5")
+    editor.changing(page.get_by_label("Strength").fill, "0.5", confirms="too weakly")
     expect(page.locator("#layers")).to_contain_text("too weak to hide a face")
     assert source().things["Bob Pike"].key_fields() == {"do": "blur", "still": True, "strength": 0.5}
 

@@ -159,6 +159,16 @@ def test_nothing_is_done_exactly_where_a_thing_is_absent(monkeypatch, settings):
     assert [t for t in range(LENGTH) if np.array_equal(made[t], FILMED[t])] == [5, 6]
 
 
+def test_the_advice_of_a_refusal_hides_a_thing_that_leaves_and_returns(monkeypatch):
+    track_with(monkeypatch, {3: None, 4: None})
+    with pytest.raises(InputError, match="in view, even in part, add a mask .* only the frames that show nothing"):
+        edited("blur", masks={0: MASKS[0]})
+    made = edited("blur", masks={0: MASKS[0], 5: MASKS[5]}, absent=[range(3, 5)])[1]
+    for t in (0, 1, 2, 5, 6, 7):
+        inside = cv2.erode(MASKS[t], np.ones((7, 7))) > 0
+        assert detail(made[t], inside) < 0.2 * detail(FILMED[t], inside)
+
+
 def test_a_removal_takes_no_background_from_unsure_frames(monkeypatch):
     track_with(monkeypatch, {5: None})
     with pytest.raises(InputError, match="in frames 5-7:"):

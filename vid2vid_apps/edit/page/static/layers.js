@@ -13,7 +13,11 @@ export function colourOf(layer) {
   return (layer.settings.do === 'colour' && layer.settings.colour) || THING_COLOURS[model.state.layers.indexOf(layer) % THING_COLOURS.length];
 }
 
-export const setThing = (layer, values) => change('set_thing', { thing: layer.name, settings: { ...layer.settings, ...values } });
+export async function setThing(layer, values) {
+  if (await change('set_thing', { thing: layer.name, settings: { ...layer.settings, ...values } })) return;
+  delete $('layers').dataset.version; // a checkbox or a slider still has the refused value
+  update();
+}
 
 export function deleteLayer(layer) {
   if (layer.kind === 'thing') change('delete_thing', { thing: layer.name });
@@ -43,7 +47,7 @@ function titles(layer) {
 }
 
 // Returns the fields for a range of frame numbers. `setEnd` gets the end, 0 or 1, and its new number.
-function rangeFields(range, setEnd, labels, shortcuts = '') {
+function rangeFields(range, setEnd, labels, buttons, shortcuts = '') {
   const typed = (end, field) => {
     const to = Math.round(field.valueAsNumber);
     field.value = range[end]; // a change builds the field again
@@ -52,7 +56,7 @@ function rangeFields(range, setEnd, labels, shortcuts = '') {
   const fields = range.flatMap((value, end) => [
     element('span', {}, ['From', 'To'][end]),
     element('input', { type: 'number', value, ariaLabel: labels[end], onchange: event => typed(end, event.target) }),
-    element('button', { textContent: ['Begin here', 'End here'][end], title: shortcuts[end] ?? '', onclick: () => setEnd(end, number(model.t)) }),
+    element('button', { textContent: buttons[end], title: shortcuts[end] ?? '', onclick: () => setEnd(end, number(model.t)) }),
   ]);
   return element('div', { className: 'range' }, ...fields);
 }
@@ -69,7 +73,7 @@ function absences(layer) {
       { className: 'absence' },
       element('span', {}, 'Not in view'),
       element('button', { className: 'icon', textContent: '✕', ariaLabel: 'Delete this absence', onclick: () => set(absent.toSpliced(n, 1)) }),
-      rangeFields(range, (end, to) => set(absent.with(n, withEnd(range, end, to))), ['First frame without it', 'Last frame without it']),
+      rangeFields(range, (end, to) => set(absent.with(n, withEnd(range, end, to))), ['First frame without it', 'Last frame without it'], ['Absent from here', 'Absent until here']),
     );
   return [add('It is not in this frame', () => [model.t, model.t]), model.state.cuts.length && add('It is not in this shot', shot), ...absent.map(fields)];
 }
@@ -101,6 +105,7 @@ function thingOptions(layer) {
     !['remove', 'mask'].includes(settings.do) && checkbox('invert', 'Everything else instead'),
     checkbox('still', 'Do not track (time stamp)'),
     marks.length > 1 && marks.includes(model.t) && element('button', { textContent: 'Unmark this frame', onclick: () => change('delete_mask', { thing, t: model.t }) }),
+    isIn(layer.unsure, model.t) && element('button', { textContent: 'Confirm the outline', onclick: () => change('confirm_outline', { thing, t: model.t }) }),
     ...absences(layer),
   );
 }
@@ -133,14 +138,15 @@ function row(layer) {
     layer.note && element('span', { className: 'unsure' }, layer.note),
     isWeakBlur(layer) && element('span', { className: 'unsure' }, 'This blur is too weak to hide a face.'),
     layer.unsure.length && unsureButton(layer),
-    isSelected && layer.kind !== 'key' && rangeFields(ends(layer).map(number), (end, to) => limit(layer, end, to), ['First frame', 'Last frame'], 'IO'),
+    isSelected && layer.kind !== 'key' && rangeFields(ends(layer).map(number), (end, to) => limit(layer, end, to), ['First frame', 'Last frame'], ['Begin here', 'End here'], 'IO'),
     isSelected && layer.kind === 'thing' && thingOptions(layer),
     isSelected && layer.isStroke && paintOptions(layer),
   );
 }
 
 onChange(() => {
-  const { layers } = model.state;
-  fill($('layers'), [layers.map(({ followed, ...listed }) => listed), model.state.cuts, model.selected, selectedThing()?.marks.includes(model.t)], () => layers.map(row));
+  const { layers } = model.state, thing = selectedThing();
+  const atPlayhead = thing && [thing.marks.includes(model.t), isIn(thing.unsure, model.t)];
+  fill($('layers'), [layers.map(({ followed, ...listed }) => listed), model.state.cuts, model.selected, atPlayhead], () => layers.map(row));
   $('no-layers').hidden = layers.length > 0;
 });

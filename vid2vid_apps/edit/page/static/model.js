@@ -45,7 +45,7 @@ export function say(message) {
   update({ message });
 }
 
-// Returns the answer of the server, or null after showing why it has refused.
+// Returns the answer of the server, or null after showing why it has refused, or if its question is not confirmed.
 export async function post(path, values = {}) {
   const body = JSON.stringify(values), isChange = path.startsWith('changes/');
   unsaved += isChange;
@@ -54,7 +54,9 @@ export async function post(path, values = {}) {
     const response = await fetch(`${path}?edit=${about.id}`, { method: 'POST', body, keepalive: body.length < 30000 });
     pollNow();
     if (response.ok) return await response.json();
-    say(await response.text());
+    const text = await response.text();
+    if (response.status !== 409) say(text);
+    else if (confirm(text)) return await post(path, { ...values, confirmed: text });
   } catch {
     say('this change has not been saved, because the server does not answer');
   } finally {
