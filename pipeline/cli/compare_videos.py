@@ -105,7 +105,7 @@ def _add_study(commands: Commands) -> None:
         type=Path,
         nargs=2,
         metavar="FOLDER",
-        help="mp4 files of one method, for example data/NAME/synthesize",
+        help="videos of one method, for example data/NAME/synthesize",
     )
     make.add_argument("--out", type=Path, required=True, help="new folder")
     make.add_argument("--seed", type=int, default=0, help="for the order and the sides of the videos")

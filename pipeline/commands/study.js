@@ -4,7 +4,7 @@
 const find = (selector) => document.querySelector(selector);
 const pairs = [...document.querySelectorAll(".videos")];
 const key = "study " + pairs.map((pair) => pair.id);
-const storage = find("#download") && sessionStorage; // a reload keeps the answers; Mechanical Turk has only one
+const storage = find("#download") && localStorage; // a closed tab keeps the answers; Mechanical Turk has only one
 // `answers` has "a" or "b" for each pair.
 const { person = "p" + Math.random().toString(36).slice(2), answers = [] } = JSON.parse(storage?.getItem(key) ?? "{}");
 
@@ -51,6 +51,7 @@ function update() {
 for (const figure of document.querySelectorAll("figure")) {
   figure.addEventListener("click", (event) => { if (event.detail < 2) choose(figure.dataset.answer); }); // a double click is one answer
 }
+find("#download")?.addEventListener("click", () => storage.removeItem(key)); // the next person on this computer starts again
 find("#undo").addEventListener("click", undo);
 document.addEventListener("keydown", (event) => {
   const action = { ArrowLeft: () => choose("a"), ArrowRight: () => choose("b"), Backspace: undo }[event.key];

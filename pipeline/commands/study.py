@@ -6,7 +6,6 @@
 """
 
 import shlex
-import shutil
 from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
@@ -19,10 +18,11 @@ from scipy.stats import binomtest
 from pipeline.errors import InputError, format_names
 from pipeline.evaluation.report import page
 from pipeline.io import outputs, tables, video
-from pipeline.io.video import decoding, find_videos
+from pipeline.io.video import find_videos
+from pipeline.io.video.files import VIDEOS
 
 CRF = 12
-"""Of converted videos. A visible loss would count against their method."""
+"""Of the videos on the page. A visible loss would count against their method."""
 MTURK_COLUMNS = {"WorkerId": "person", "Input.pair": "pair", "Answer.answer": "answer"}
 """Column in the results of Mechanical Turk -> column in the answers of the page."""
 
@@ -33,13 +33,13 @@ def make(folders: Sequence[Path], out: Path, seed: int, mturk: str | None) -> No
     outputs.require_new_folder("--out", out)
     for folder in folders:
         if not folder.is_dir():
-            raise InputError(f"{folder} is not a folder: name two folders with mp4 files of the same names")
+            raise InputError(f"{folder} is not a folder: name two folders with videos of the same names")
     names = [folder.name for folder in folders]
     methods = names if names[0] != names[1] else [str(folder) for folder in folders]
-    videos = {method: find_videos(folder, (".mp4",)) for method, folder in zip(methods, folders, strict=True)}
+    videos = {method: find_videos(folder, VIDEOS) for method, folder in zip(methods, folders, strict=True)}
     clips = sorted(set.intersection(*map(set, videos.values())))
     if len(videos) < 2 or not clips:
-        raise InputError(f"{folders[0]} and {folders[1]}: need to be two folders with mp4 files of the same names")
+        raise InputError(f"{folders[0]} and {folders[1]}: need to be two folders with videos of the same names")
     for clip in clips:
         _require_same_length(*(videos[method][clip] for method in methods))
     if single := sorted(str(file) for files in videos.values() for clip, file in files.items() if clip not in clips):
@@ -78,13 +78,8 @@ def _require_same_length(first: Path, second: Path) -> None:
 
 
 def _copy_for_browsers(source: Path, copy: Path) -> None:
-    """Converts a video that is not 8-bit H.264 with 4:2:0, which is all that every browser plays."""
-    with decoding.open_video(source) as (_, stream):
-        is_playable = stream.codec_context.name == "h264" and stream.codec_context.pix_fmt in ("yuv420p", "yuvj420p")
-    if is_playable:
-        shutil.copyfile(source, copy)
-    else:
-        video.write_mp4(copy, video.frames(source), video.properties(source).frames_per_second, CRF)
+    """Encodes only the frames, as H.264 that every browser plays. Tags, such as a title, could name the method."""
+    video.write_mp4(copy, video.frames(source), video.properties(source).frames_per_second, CRF)
 
 
 def random_pairs(clips: list[str], methods: list[str], seed: int) -> pd.DataFrame:

@@ -59,11 +59,15 @@ def test_the_answers_given_on_a_phone_can_be_read(pairs, chromium, monkeypatch, 
         page.keyboard.press("ArrowLeft" if pair["a"] == "bad" else "ArrowRight")
         page.get_by_role("button", name="Undo").tap()
         page.locator("figure:visible").nth(int(pair["b"] == "good")).tap()
-        page.reload()
+        closed, page = page, page.context.new_page()
+        page.goto(closed.url)
+        closed.close()
     with page.expect_download() as download:
         page.get_by_role("link", name="Download").tap()
     download.value.save_as("answers.csv")
     assert Path("answers.csv").read_text() == page.get_by_label("your answers").input_value()
+    page.reload()
+    assert page.inner_text("output") == "0 of 2 answered"
     capsys.readouterr()
     run(monkeypatch, "read", "study/pairs.csv", "answers.csv")
     assert capsys.readouterr().out.split("\n")[1].split() == ["good", "bad", "1.00", "0.34", "to", "1.00", "2"]
@@ -121,7 +125,7 @@ def test_bad_input(pairs):
     Path("other.csv").write_text("person,pair,answer\nme,abcdefgh,a\n")
     with pytest.raises(InputError, match="do not belong to this pairs.csv"):
         study.read([Path("study/pairs.csv"), Path("other.csv")])
-    with pytest.raises(InputError, match="mp4 files of the same names"):
+    with pytest.raises(InputError, match="videos of the same names"):
         study.make([Path("good"), Path("study")], Path("new"), seed=0, mturk=None)
     assert not Path("new").exists()
     with pytest.raises(InputError, match="1.mp4 is not a folder"):
@@ -131,12 +135,17 @@ def test_bad_input(pairs):
         study.make([Path("good"), Path("bad")], Path("new"), seed=0, mturk=None)
 
 
-def test_a_video_that_browsers_cannot_play_is_converted_and_one_without_a_partner_is_named(pairs, capsys):
+def test_videos_are_converted_without_their_tags_and_one_without_a_partner_is_named(pairs, capsys):
     convert = ["ffmpeg", "-v", "error", "-y", "-i", "good/drive/1/video.mp4", "-c:v", "mpeg4", "bad/drive/1.mp4"]
     subprocess.run(convert, check=True)
+    subprocess.run([*convert[:6], "-c", "copy", "-metadata", "title=our method", "bad/drive/2.mov"], check=True)
+    Path("bad/drive/2.mp4").unlink()
     capsys.readouterr()
     study.make([Path("good"), Path("bad")], Path("new"), seed=0, mturk=None)
     assert "good/only good/video.mp4" in "".join(capsys.readouterr())
-    for file in Path("new/page/media").iterdir():
+    files = [*Path("new/page/media").iterdir()]
+    assert len(files) == 4
+    for file in files:
+        assert b"our method" not in file.read_bytes()
         with av.open(file) as container:
             assert (container.streams.video[0].codec_context.name, container.streams.video[0].frames) == ("h264", 10)
