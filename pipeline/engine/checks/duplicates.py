@@ -1,4 +1,4 @@
-"""Finds sequences whose files have the same hashes, and rescaled copies of test videos. Only one of them is used."""
+"""Finds sequences whose files have the same hashes, and re-encoded copies of test videos. Only one of them is used."""
 
 import hashlib
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
@@ -39,7 +39,7 @@ def find(
     """Finds the copies among the sequences. They stay if nothing else is for training.
 
     `hashes`: the sha256 of each raw file. With None, it reads those files that have the size of another,
-    and does not look for rescaled copies.
+    and does not look for re-encoded copies.
     """
     if not isinstance(source, params.Frames | params.VideoFiles):  # the others have a fixed layout
         return Duplicates([*sequences], {})
@@ -59,7 +59,8 @@ def find(
             best = max(group, key=priority)
             originals |= {sequence.name: best.name for sequence in group if sequence is not best}
     if compares_frames:
-        originals |= rescaled_copies.find([sequence for sequence in hashed if sequence.name not in originals], root)
+        distinct = [sequence for sequence in hashed if sequence.name not in originals]
+        originals |= rescaled_copies.find(distinct, root, kept=_sequences_with_clips(dataset))
     used = [sequence for sequence in sequences if sequence.name not in originals]
     if all(sequence.parameters["test_frames"] == "all" for sequence in used):  # the test is then on training footage
         return Duplicates([*sequences], {})
@@ -85,15 +86,19 @@ def _hashes_of_equal_sizes(sequences: Sequence[SourceSequence], root: Path, file
     return hashes
 
 
+def _sequences_with_clips(dataset: str) -> set[str]:
+    with suppress(InputError):  # before the first run
+        return {row["sequence"] for row in manifest.read_table(paths.clip_list(dataset))}
+    return set()
+
+
 def _keep_priority(dataset: str, root: Path, files: list[str]) -> Callable[[SourceSequence], tuple[int, ...]]:
     """Returns a function whose value is highest for the copy that stays.
 
     A sequence that has clips already goes before one with a caption, so a new copy or caption changes no key.
     """
     in_tables = video_tables.read(root, files).captions
-    has_clips = set[str]()
-    with suppress(InputError):  # before the first run
-        has_clips = {row["sequence"] for row in manifest.read_table(paths.clip_list(dataset))}
+    has_clips = _sequences_with_clips(dataset)
 
     def priority(sequence: SourceSequence) -> tuple[int, ...]:
         is_for_testing = sequence.parameters["test_frames"] == "all"

@@ -9,9 +9,9 @@ import numpy as np
 import pytest
 
 from flows.driver import dry_run
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.engine import raw_scan, runner
-from pipeline.engine.checks import duplicates
+from pipeline.engine.checks import duplicates, rescaled_copies
 from pipeline.engine.targets import Target
 from pipeline.io import captions, manifest, video, video_tables
 from pipeline.params.file import load
@@ -185,3 +185,30 @@ def test_the_sub_stream_of_a_test_video_is_left_out_also_if_it_is_added_later(ra
     record("sub_b", upwards=True, size=(96, 54))
     assert run_clips() == {"main_a", "main_b", "sub_b"} and keys.items() < manifest.keys(CLIPS).items()
     assert {row["clip"]: row["reason"] for row in manifest.read_left_out(CLIPS)}["sub_a"] == "is a copy of main_a"
+
+
+def test_a_copy_of_the_same_size_is_left_out_unless_it_has_clips(raw):
+    def record(name, *, row=30, crf=18, delay=0):
+        """The camera is fixed, each take fades in, and a square moves."""
+        frames = np.repeat(cv2.resize(pan(1, 0)[0], (128, 72))[None], 30, axis=0)
+        for t, frame in enumerate(frames):
+            frame[row : row + 14, 3 * t : 3 * t + 14] = 255
+            frame[:] = frame * min(1, t / 5)
+        video.write_mp4(raw / f"{name}.mp4", [*frames[[0] * delay], *frames], "30/1", crf=crf)
+
+    record("tested")
+    record("copy", crf=30)
+    record("delayed", delay=2)
+    record("other_take", row=50)
+    source = params.Videos(kind="videos", path="raw", test_videos=["tested.mp4"])
+    hashes = {file.name: file.name for file in raw.iterdir()}
+    sequences = find_sequences(source, sorted(hashes))
+    assert duplicates.find("mine", source, sequences, hashes).originals == {"copy": "tested", "delayed": "tested"}
+    paths.DATA.mkdir(exist_ok=True)
+    paths.clip_list("mine").write_text("clip,split,sequence\ncopy_000000,train,copy\n")
+    assert duplicates.find("mine", source, sequences, hashes).originals == {"delayed": "tested"}
+
+
+def test_takes_of_one_signer_are_no_copies(shared_data):
+    videos = {path.stem: path for path in (shared_data / "signers/d").iterdir()}
+    assert rescaled_copies._compare(videos, ["yes", "help"]) == {}
