@@ -36,6 +36,9 @@ datasets:
   it also gets its labels.
 - `vid2vid check mine` lists all problems. It and `vid2vid run mine` create the project around the
   file, and add the sections that DVC needs, so run either before you use `dvc`.
+- If an entry has neither a size nor clips yet, both commands write `clips.width` and `clips.height`
+  into it. They have the shape of the footage, and about as many pixels as 256x128, or fewer for
+  smaller footage. Footage of the shape 2:1 keeps the default size.
 - A setting that is neither in the entry nor at the top has the default in the tables below.
 - Dictionaries are merged with the defaults. Lists are replaced as a whole.
 - Variables such as `${FOOTAGE}` are not expanded.

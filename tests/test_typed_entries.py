@@ -17,7 +17,7 @@ from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage, find_sequences
-from pipeline.project import create, edit_params, stage_files, typed_entries
+from pipeline.project import create, edit_params, new_dataset, stage_files, typed_entries
 from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.new_project import new, splits
@@ -30,6 +30,7 @@ EXAMPLE = """\
     clips: {width: 128, height: 64, frames: 20}
     edges: {backend: canny}
 """
+EDGES = "    edges: {backend: canny}\n"
 LABELLED = """\
 # my street
 datasets:
@@ -213,6 +214,41 @@ def test_one_of_four_groups_is_held_out_for_good():
     add_videos(*(f"{person}/1" for person in "efghij"), frames=2)
     typed_entries.register("x")
     assert splits() == before | {f"{person}-1": "train" for person in "efghij"}
+
+
+@pytest.mark.parametrize(
+    ("clips", "has_clips", "expected"),
+    [
+        ("{}", False, (136, 240)),
+        ("{crop: [200, 200]}", False, (184, 184)),
+        ("{width: 256}", False, (256, 128)),
+        ("{}", True, (256, 128)),
+    ],
+)
+def test_an_entry_without_a_size_or_clips_gets_the_shape_of_its_footage(clips, has_clips, expected):
+    Path("raw").mkdir()
+    upright = np.random.default_rng(0).integers(0, 256, (2, 480, 270, 3), np.uint8)
+    video.write_mp4(Path("raw/a.mp4"), upright, "25/1", crf=30)
+    type_entries(f"  x:\n    source: {{kind: videos, path: raw, test_frames: 0}}\n    clips: {clips}\n{EDGES}")
+    if has_clips:
+        paths.DATA.mkdir(exist_ok=True)
+        paths.clip_list("x").write_text("clip,split,sequence\na_000000,train,a\n")
+    typed_entries.register("x")
+    entry = load(paths.PARAMS).entry("x")
+    assert (entry.clips.width, entry.clips.height) == expected
+
+
+@pytest.mark.parametrize(("kind", "folder"), [("frames", "images"), ("paired", "train_B")])
+def test_small_images_give_their_own_size_and_a_copy_keeps_the_size_of_its_entry(kind, folder):
+    save(Path(f"raw/{folder}/s/0.png"), np.zeros((64, 48, 3), np.uint8))
+    frames = ", frames: images" if kind == "frames" else ""
+    type_entries(f"  x:\n    source: {{kind: {kind}, path: raw{frames}}}\n{EDGES}")
+    typed_entries.register("x")
+    source = load(paths.PARAMS).entry("x").source.model_dump()
+    new_dataset.add("copy", {"source": source, "edges": {"backend": "canny"}}, is_copy=True)
+    typed_entries.register("copy")
+    sizes = [(clips.width, clips.height) for clips in (load(paths.PARAMS).entry(name).clips for name in ("x", "copy"))]
+    assert sizes == [(48, 64), (256, 128)]
 
 
 def test_a_later_test_video_leaves_the_training_frames_as_they_are():

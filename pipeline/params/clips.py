@@ -138,6 +138,10 @@ class Clips(Section):
 
     not_in_key = frozenset({"max_left_out", "filters"})
 
+    @property
+    def has_default_size(self) -> bool:
+        return (self.width, self.height) == (Clips().width, Clips().height)
+
     def stores_video(self, split: str) -> bool:
         return self.storage == "video" and split == "train"
 

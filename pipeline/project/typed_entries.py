@@ -8,10 +8,12 @@ from pipeline import params, paths
 from pipeline.engine.checks.split_leaks import folders_of_people
 from pipeline.errors import InputError, format_names
 from pipeline.params.file import load
+from pipeline.params.sources import cuts_out
 from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.fit import SAME_ASPECT, cropped_share
 from pipeline.preprocessing.clips.sources import find_sequences, paired
-from pipeline.project import copied_entry, create, edit_params, stage_files
-from pipeline.project.raw_data import sequence_table
+from pipeline.project import copied_entry, create, edit_params, resolution, stage_files
+from pipeline.project.raw_data import footage_sizes, sequence_table
 from pipeline.project.raw_data.held_out_groups import GroupChoice
 from pipeline.runtime import log
 
@@ -41,6 +43,7 @@ def register(dataset: str) -> None:
     for name in dict.fromkeys([*names, dataset] if dataset in all_params.datasets() else names):
         with suppress(InputError):
             _write_choices(name, load(paths.PARAMS).entry(name).source)
+            _write_shape(name)
 
 
 def _write_choices(name: str, source: params.Source) -> None:
@@ -49,10 +52,34 @@ def _write_choices(name: str, source: params.Source) -> None:
         return
     is_open = source.test_frames is None and not getattr(source, "splits", None)
     if settings := (_choose_split(name, source) if is_open else {}) | _choose_no_instance(source):
-        with edit_params.editing() as content:
-            for setting, value in settings.items():
-                edit_params.put(content, ["datasets", name, "source", setting], value)
-        log.say(f"Added to {name} in {paths.PARAMS}: {', '.join(f'{k}: {v}' for k, v in settings.items())}")
+        _write(name, "source", settings)
+
+
+def _write_shape(name: str) -> None:
+    """Gives the clips the shape of the footage, if the entry has no size, and has never had clips."""
+    all_params = load(paths.PARAMS)
+    entry = all_params.entry(name)
+    source, size = entry.source, (entry.clips.width, entry.clips.height)
+    if not isinstance(source, params.Frames | params.VideoFiles | params.Paired) or cuts_out(source):
+        return
+    written = all_params.as_written("clips", name)[1] or {}
+    has_size = not entry.clips.has_default_size or written.keys() & {"width", "height"} or entry.clips.full_size
+    if has_size or paths.clip_list(name).exists() or paths.manifest(paths.stage(name, "clips")).exists():
+        return
+    if not (footage := footage_sizes.estimate_size(source)):
+        return
+    width, height = entry.clips.crop[-2:] if entry.clips.crop else footage
+    aspect_ratio = 1.0 if isinstance(source, params.FaceForensics) else width / height
+    width, height = resolution.frame_size(aspect_ratio, min(size[0] * size[1], width * height))
+    if cropped_share((width, height), size) > SAME_ASPECT:
+        _write(name, "clips", {"width": width, "height": height})
+
+
+def _write(name: str, section: str, settings: dict[str, Any]) -> None:
+    with edit_params.editing() as content:
+        for setting, value in settings.items():
+            edit_params.put(content, ["datasets", name, section, setting], value)
+    log.say(f"Added to {name} in {paths.PARAMS}: {', '.join(f'{k}: {v}' for k, v in settings.items())}")
 
 
 def _choose_no_instance(source: params.Source) -> dict[str, Any]:

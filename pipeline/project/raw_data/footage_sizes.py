@@ -1,17 +1,30 @@
 """Opens the sequences of a new dataset, to find their lengths and sizes."""
 
 from collections import Counter, defaultdict
+from contextlib import suppress
 from functools import partial
 from pathlib import Path
 from statistics import median_high, mode
 
-from pipeline.errors import BadFootage
+from pipeline import params, paths
+from pipeline.errors import BadFootage, InputError
 from pipeline.io import video
 from pipeline.io.images import read_size
 from pipeline.params.clips import has_similar_shape
-from pipeline.preprocessing.clips.sources import Footage, SourceSequence, image_files, open_sequence
+from pipeline.preprocessing.clips import raw_files
+from pipeline.preprocessing.clips.sources import (
+    VIDEOS,
+    Footage,
+    SourceSequence,
+    find_sequences,
+    image_files,
+    open_sequence,
+)
 from pipeline.project.raw_data import footage_sample, footage_source
 from pipeline.runtime.progress import track
+
+MOST_HEADERS = 100
+"""A sample of this many sequences shows the usual size."""
 
 
 def open_sequences(
@@ -64,6 +77,25 @@ def without_bars(
             found[sequence.name] = box.width, box.height
             by_size[sizes[sequence.name]].append(found[sequence.name])
     return {name: found.get(name) or mode(by_size[size] or [size]) for name, size in sizes.items()}
+
+
+def estimate_size(source: params.Frames | params.VideoFiles | params.Paired) -> tuple[int, int] | None:
+    """Returns the usual width and height of the footage, from headers. None if there is no readable footage."""
+    path = paths.raw(source.path)
+    root, sequences = raw_files.root(path), find_sequences(source, raw_files.names(path))
+    sizes, videos = {}, []
+    for sequence in sequences[:: 1 + len(sequences) // MOST_HEADERS]:
+        file = root / sequence.files[0]
+        with suppress(InputError):  # the stage reports damaged footage
+            if file.suffix.lower() in VIDEOS:
+                header = video.estimate_properties(file)
+                sizes[sequence.name] = header.width, header.height
+                videos.append(sequence)
+            else:
+                sizes[sequence.name] = read_size(file)
+    if not isinstance(source, params.Paired) and source.cut_bars:
+        sizes = without_bars(sizes, videos, root)
+    return usual_size([*sizes.values()]) if sizes else None
 
 
 def usual_size(sizes: list[tuple[int, int]]) -> tuple[int, int]:
