@@ -95,6 +95,14 @@ GENERAL_OPTIONS = (
         remedy=PAIRS_REMEDY,
     ),
     Option(
+        "--ignore-split",
+        "footage",
+        "a table or list in PATH whose split is not used, as in folds.csv; may be repeated",
+        {"dest": "ignore_splits", "action": "append", "metavar": "FILE"},
+        needs_folder=True,
+        works_with_like=True,
+    ),
+    Option(
         "--exr-layer",
         "footage",
         "the layer or part of a map's EXR files; the input of pairs is named input_video; may be repeated",

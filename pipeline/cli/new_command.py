@@ -41,7 +41,10 @@ def new(path: Path | None, name: str | None, task: str | None, like: str | None,
             add_dataset.complete(name, choices.gpus, quick=quick)
         elif like:
             weights_from = arguments["weights_from"]
-            add_dataset.copy_entry(name, path, like, weights_from, choices.palette, choices.gpus, quick=quick)
+            ignored = choices.ignore_splits
+            add_dataset.copy_entry(
+                name, path, like, weights_from, choices.palette, choices.gpus, quick=quick, ignore_splits=ignored
+            )
             if not quick:
                 add_dataset.warn_of_cpu(name, like)
         elif path and chosen:

@@ -1,6 +1,7 @@
 """The settings that folders of images and of videos share: file patterns and groups."""
 
 import re
+from collections.abc import Iterable
 from typing import Annotated, Any
 
 from pydantic import AfterValidator, BeforeValidator, model_validator
@@ -51,6 +52,8 @@ class OwnFiles(Section):
     `'{group}'` is the first folder, `'*/{group}'` the second, and `'{group}_*'` the text before the first `_`."""
     test_groups: list[str] = []  # noqa: RUF012
     """Groups that are never trained on. Their sequences are for testing, also those that you add later."""
+    ignore_splits: list[str] = []  # noqa: RUF012
+    """Tables and lists in `path` whose split is not used, such as `[folds.csv]`. Their captions are still read."""
 
     @model_validator(mode="after")
     def _maps_have_footage(self) -> OwnFiles:
@@ -63,6 +66,9 @@ class OwnFiles(Section):
         if self.test_groups and not self.group_by:
             raise ValueError("test_groups needs the pattern of the groups, too, such as group_by: '{group}'")
         return self
+
+    def without_ignored_splits(self, files: Iterable[str]) -> list[str]:
+        return [file for file in files if file not in self.ignore_splits]
 
     def as_settings(self) -> dict[str, Any]:
         """Returns the settings for params.yaml, without defaults."""

@@ -1,7 +1,7 @@
 """The work of `vid2vid new`: adds a dataset to params.yaml, and tells what to do next."""
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from functools import partial
 from pathlib import Path
@@ -78,6 +78,7 @@ def copy_entry(
     wanted_gpus: int | None = None,
     *,
     quick: bool = False,
+    ignore_splits: Sequence[str] = (),
 ) -> None:
     """Adds a dataset with the settings of the entry `like`. GPU_ENTRIES are adapted to the number of GPUs."""
     gpus = machine.training_gpus(replace_single_gpu=True) if like in GPU_ENTRIES else 0
@@ -91,7 +92,9 @@ def copy_entry(
     if like not in (*all_params.datasets(), *all_params.catalog()) and Path(like, "generator.json").is_file():
         new_dataset.add_from_model(name, path, Path(like))
     else:
-        new_dataset.run(name, path, like, weights_from, palette, wanted_gpus or gpus, quick=quick)
+        new_dataset.run(
+            name, path, like, weights_from, palette, wanted_gpus or gpus, quick=quick, ignore_splits=ignore_splits
+        )
     machine.use_gpus(replace_single_gpu=gpus > 1, wanted=wanted_gpus)
     log.say(f"{paths.PARAMS} has {name} now.")
     if like in GPU_ENTRIES and not quick:

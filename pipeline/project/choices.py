@@ -32,6 +32,7 @@ class Choices:
     footage: list[str] = field(default_factory=list)
     maps: dict[str, list[str]] = field(default_factory=dict)
     """The patterns of --footage and --map."""
+    ignore_splits: list[str] = field(default_factory=list)
     exr_layers: dict[str, str] = field(default_factory=dict)
     """The EXR layer of each map."""
     palette: str = ""

@@ -172,7 +172,7 @@ def published_rows(source: params.Frames | params.VideoFiles) -> list[SequenceRo
     if isinstance(source, params.Frames):
         return _rows_of_image_folders(source, root, files)
     videos = {file: [file] for file in footage_files(source, files)}
-    splits = published_splits.splits_of_sequences(root, files, videos)
+    splits = published_splits.splits_of_sequences(root, source.without_ignored_splits(files), videos)
     rows = [SequenceRow(video, published, None) for video, published in splits.items()]
     if isinstance(source, params.FaceForensics) and any(video.startswith("val/original/") for video in splits):
         for row in (row for row in rows if row.published == "test"):
@@ -183,7 +183,7 @@ def published_rows(source: params.Frames | params.VideoFiles) -> list[SequenceRo
 def _rows_of_image_folders(source: params.Frames, root: Path, files: list[str]) -> list[SequenceRow]:
     frames, labels = group_by_sequence(source, files)
     own = {sequence: [*images, *labels.get(sequence, [])] for sequence, images in frames.items()}
-    splits = published_splits.splits_of_sequences(root, files, own)
+    splits = published_splits.splits_of_sequences(root, source.without_ignored_splits(files), own)
     rows = [SequenceRow(sequence, published, len(own[sequence])) for sequence, published in splits.items()]
     if labels and source.labels_cover == "all":
         for row in (row for row in rows if row.sequence not in labels):

@@ -1,6 +1,7 @@
 """Adds a dataset to params.yaml: a copy of another entry with its comments, or new settings."""
 
 import json
+from collections.abc import Sequence
 from io import StringIO
 from pathlib import Path
 from typing import Any
@@ -49,6 +50,7 @@ def run(
     gpus: int = 0,
     *,
     quick: bool = False,
+    ignore_splits: Sequence[str] = (),
 ) -> None:
     """Adds the dataset `name` as a copy of the entry `like`, for the footage in `path`.
 
@@ -74,6 +76,9 @@ def run(
     copied = all_params.entry(like)
     if quick and isinstance(source, params.Cityscapes):  # the steps of such an entry are not fitted to the download
         copied = copied.model_copy(update={"source": source.model_copy(update={"single_images": True})})
+    if isinstance(source, params.OwnFiles) and (ignore_splits or (is_new_footage and source.ignore_splits)):
+        entry["source"]["ignore_splits"] = [*ignore_splits]
+        source = source.model_copy(update={"ignore_splits": [*ignore_splits]})
     if path:
         _set_footage(name, entry, source, path, copied=copied, palette=palette, is_new=is_new_footage)
         learns_labels = not weights_from and is_new_footage and copied.segmentation.weights_from == like
@@ -312,6 +317,8 @@ def _insert(name: str, entry: CommentedMap, *, is_copy: bool, copied: dict[str, 
             _spread_checkpoints(entry, added.train)
         concise_entry.explain_steps(entry["train"], added.train)
         concise_entry.drop_defaults(entry, name, edit_params.parsed(content))
+        if isinstance(added.source, params.OwnFiles | params.Paired) and added.clips.has_default_size:
+            entry["clips"].update(width=added.clips.width, height=added.clips.height)  # or the first run would choose
         concise_entry.explain_derived(entry, copied)
         edit_params.parsed(content).require(name)
     create.ignore_footage(load(paths.PARAMS).entry(name).source)

@@ -47,9 +47,10 @@ def run(
         advice = pair_layouts.advice_for_clean_footage(root.parent, [root.name]) if root.is_file() else ""
         raise InputError(f"{path} is not a folder: give the one that holds both --input and --target{advice}")
     files = raw_files.names(root)
-    layout = pair_layouts.find(root, files, inputs, targets)
+    choices = choices or Choices()
+    layout = pair_layouts.find(root, [file for file in files if file not in choices.ignore_splits], inputs, targets)
     pair_checks.require_wide_range(root, [*layout.targets.values()])
-    choices = replace(choices or Choices(), footage=[layout.target_pattern], maps={INPUT: [layout.input_pattern]})
+    choices = replace(choices, footage=[layout.target_pattern], maps={INPUT: [layout.input_pattern]})
     draft = make_draft(name, path, "pairs", quick=quick, choices=choices)
     _drop_extra_targets(draft, files)
     _align_in_time(draft, files)

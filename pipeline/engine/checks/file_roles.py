@@ -131,7 +131,7 @@ def _files_by_role(
     yield "the split", [source.splits or ""]
     if source.sequences:
         media = [file for file in files if file.lower().endswith((*VIDEOS, *IMAGES))]
-        yield "the split", sorted(published_splits.used_lists(root, files, media))
+        yield "the split", sorted(published_splits.used_lists(root, source.without_ignored_splits(files), media))
     for word, map_files in find_all_maps(source, sequences, root, files).items():
         yield f"{word} maps, which are not used", chain.from_iterable(map_files.values())
 
@@ -183,6 +183,7 @@ def _has_classes(file: str, source: params.Frames) -> bool:
 
 def _unread_splits(source: Source, unused: list[str], files: list[str], example: str) -> Iterator[str]:
     root = raw_files.root(paths.raw(source.path))
+    unused, files = source.without_ignored_splits(unused), source.without_ignored_splits(files)
     candidates = [file for file in unused if file.lower().endswith(TABLES) and not PROSE.match(file.rpartition("/")[2])]
     candidates.sort(key=lambda file: (file.count("/"), file))
     splits = [file for file in candidates[:OPENED] if _looks_like_split(root, file)]

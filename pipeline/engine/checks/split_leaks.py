@@ -27,7 +27,7 @@ def warnings(
     files_by_sequence = {sequence.name: sequence.all_files for sequence in sequences}
     published: dict[str, str] = {}
     with suppress(InputError):  # a list that the split depends on has stopped the search for sequences
-        published = published_splits.splits_of_sequences(root, [*hashes], files_by_sequence)
+        published = published_splits.splits_of_sequences(root, source.without_ignored_splits(hashes), files_by_sequence)
     trained_on = [sequence.name for sequence in sequences if sequence.parameters["test_frames"] != "all"]
     for split in published_splits.HELD_OUT:
         if names := [name for name in trained_on if published.get(name) == split]:

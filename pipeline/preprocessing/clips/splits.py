@@ -44,6 +44,7 @@ def test_frames(
     `files`: all raw files. `files_by_sequence`: the files of each sequence, unless it is a video.
     """
     if not source.splits:
+        files = source.without_ignored_splits(files)
         listed = _as_listed(source, default, files, files_by_sequence or {name: [name] for name in default})
         held_out = _in_test_groups(source, default) | {name for name in listed if listed[name] == "all"}
         if held_out and source.test_frames is None:

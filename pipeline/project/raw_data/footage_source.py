@@ -194,6 +194,7 @@ def _image_source(path: Path, images: FoundImages, task: Task, all_params: Param
         "frames": _folder_of_frames(path, images.files, layout, task),
         "footage": choices.footage,
         "maps": choices.maps if choices.footage else {},
+        "ignore_splits": choices.ignore_splits,
         "labels": layout.labels or None,
         "label_suffix": layout.label_suffix,
         "gif_labels": layout.gif_labels,
@@ -279,9 +280,11 @@ def _video_source(
         if path.is_dir()
         else {}
     )
+    settings["ignore_splits"] = choices.ignore_splits
     source = _from_catalog(params.Videos, "videos", all_params, path=str(path), **settings, **UNTRIMMED)
     videos = footage_files(source, files)
-    rows = [SequenceRow(video, split) for video, split in published_splits.splits_of_files(root, files, videos).items()]
+    published = published_splits.splits_of_files(root, source.without_ignored_splits(files), videos)
+    rows = [SequenceRow(video, split) for video, split in published.items()]
     split = sequence_table.choose(name, rows, path, is_chosen=False, few=choices.few_sequences, groups=choices.groups)
     used = [root / row.sequence for row in rows if row.split != "none"]
     may_sample = choices.min_videos_to_sample is not None and len(used) >= choices.min_videos_to_sample

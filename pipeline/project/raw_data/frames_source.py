@@ -39,11 +39,12 @@ def add_splits_and_labels(
     has_masks = (
         uses_labels and not (known or source.shapes) and label_source.palette_of_masks(source, files) is not None
     )
-    divides = sequence_table.lists_divide(root, files, _frame_folders(source, files), stills=choices.stills)
+    with_lists = source.without_ignored_splits(files)
+    divides = sequence_table.lists_divide(root, with_lists, _frame_folders(source, files), stills=choices.stills)
     source = source.model_copy(update={"masks": has_masks, "divide_by_lists": divides})
     sequences = label_source.labelled_sequences(source, files, needs_labels=uses_labels)
     published = published_splits.splits_of_sequences(
-        root, files, {folder: [*own.frames, *own.labels] for folder, own in sequences.items()}
+        root, with_lists, {folder: [*own.frames, *own.labels] for folder, own in sequences.items()}
     )
     rows = [
         SequenceRow(folder, published[folder], len(own.frames), bool(own.labels)) for folder, own in sequences.items()
@@ -140,7 +141,9 @@ def _with_stills(
     videos = [*still_images.video_folders(root, sequences, rows), *video_files]
     if video_files:
         images = [sequence.frames[0] for sequence in sequences.values() if sequence.frames]
-        published = published_splits.splits_of_files(root, files, [*video_files, *images])
+        published = published_splits.splits_of_files(
+            root, source.without_ignored_splits(files), [*video_files, *images]
+        )
         rows = [*rows, *(SequenceRow(file, published[file]) for file in video_files)]
     still_images.choose_splits(rows, videos)
     still_images.leave_out_leaks(root, sequences, rows=rows, videos=videos)

@@ -61,6 +61,22 @@ def test_unused_tables_are_named(capsys):
     assert roles(printed.out)["scores.tsv"] == (1, "not used")
 
 
+@pytest.mark.parametrize(
+    ("table", "options"),
+    [("video,fold\nann.mp4,0\nbob.mp4,1", OPTIONS), ("video,split\nv_ann.mp4,test\nv_bob.mp4,train", "--like edges")],
+)
+def test_an_unusable_split_stops_new_and_run_until_it_is_ignored(table, options, capsys):
+    write("ann.mp4", "bob.mp4")
+    Path("raw/notes.csv").write_text(table)
+    with pytest.raises(SystemExit, match="notes.csv: .*--ignore-split notes.csv"):
+        new(options)
+    assert new(f"{options} --ignore-split notes.csv").source.ignore_splits == ["notes.csv"]
+    assert splits() == {"ann": "both", "bob": "both"} and "looks like a split" not in capsys.readouterr().err
+    change_params(paths.PARAMS, {"datasets": {"x": {"source": {"ignore_splits": []}}}})
+    with pytest.raises(SystemExit, match=r"source.ignore_splits: \['notes.csv'\]"):
+        main(["run", "x", "--dry"])
+
+
 def test_a_table_decides_what_is_footage_and_its_unclear_split_is_refused():
     write("river.mp4", "river_flow.mp4")
     Path("raw/metadata.csv").write_text("video,caption_en,is_test\nriver.mp4,a river,0\nriver_flow.mp4,it flows,1")

@@ -1,6 +1,7 @@
 """Gives each raw file its published split, from the names of its folders and from lists such as val.txt."""
 
 import re
+import shlex
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache
@@ -8,7 +9,7 @@ from pathlib import Path
 
 from pipeline.errors import InputError
 from pipeline.preprocessing.clips.published_splits import lists
-from pipeline.preprocessing.clips.published_splits.columns import NAME_COLUMN, SPLIT_FILE, UNCLEAR, Column
+from pipeline.preprocessing.clips.published_splits.columns import LOG_COLUMN, NAME_COLUMN, SPLIT_FILE, UNCLEAR, Column
 from pipeline.preprocessing.clips.published_splits.names import (
     HELD_OUT,
     WORD,
@@ -21,7 +22,7 @@ from pipeline.runtime.progress import notice
 
 KAIST_SET = re.compile(r"(?:^|/)set(?:(?P<train>0[0-5])|(?P<test>0[6-9]|1[01]))/V\d{3}/(?:visible|lwir)/")
 """From data/README.md of github.com/SoonminHwang/rgbt-ped-detection."""
-HEADING = re.compile(rf"#.*|sep=.?|{NAME_COLUMN.pattern}", re.IGNORECASE)
+HEADING = re.compile(rf"#.*|sep=.?|{NAME_COLUMN.pattern}|{LOG_COLUMN.pattern}", re.IGNORECASE)
 """A line of a list that is not meant to name footage."""
 
 
@@ -62,10 +63,8 @@ def splits_of_files(root: Path, files: Sequence[str], wanted: Sequence[str]) -> 
     splits = in_folders | {file: most_held_out([split, in_folders[file]]) for file, split in listed.splits.items()}
     if unclear := [place for file, place in listed.unclear.items() if not splits[file]]:
         name, entry = min(unclear)
-        raise InputError(
-            f"{root / name}: the split of {entry} is unclear: write train, val or test in a column named split, "
-            "or move this file out of the folder if it is no split"
-        )
+        problem = f"the split of {entry} is unclear: write train, val or test in a column named split"
+        raise _unusable_list_error(root, name, problem)
     if listed.missing and not all(splits.values()) and not has_train_and_other(filter(None, splits.values())):
         _refuse_missing(root, all_lists, [*files, *wanted])  # the footage without a split would be trained on
     return splits
@@ -80,10 +79,16 @@ def _refuse_missing(root: Path, all_lists: dict[str, list[Column]], files: Seque
     """Raises InputError if a list holds out something that is not among the files."""
     for name, entry in sorted(_splits_from_lists(all_lists, dict.fromkeys(files, "")).missing):
         if entry:
-            raise InputError(f"{root / name}: there is no {entry} to hold out in {root}: correct or delete this entry")
-        raise InputError(
-            f"{root / name}: cannot be read as a split: save it as CSV UTF-8, or move it out of the folder"
-        )
+            problem = f"there is no {entry} to hold out in {root}: correct or delete this entry"
+            raise _unusable_list_error(root, name, problem)
+        raise _unusable_list_error(root, name, "cannot be read as a split: save it as CSV UTF-8")
+
+
+def _unusable_list_error(root: Path, name: str, problem: str) -> InputError:
+    return InputError(
+        f"{root / name}: {problem}, or ignore this split with `vid2vid new --ignore-split {shlex.quote(name)}` "
+        f"(in an existing entry, with `source.ignore_splits: [{name!r}]`)"
+    )
 
 
 def used_lists(root: Path, files: Sequence[str], wanted: Sequence[str]) -> set[str]:
@@ -116,12 +121,13 @@ def _splits_from_lists(
 ) -> _Listed:
     """Looks up the entries of all lists. Of folds that contradict each other, the first counts."""
     listed = _Listed()
-    entries = {entry for columns in all_lists.values() for column in columns for _, entry in column}
+    entries = {entry for columns in all_lists.values() for column in columns for _, entry in column.entries}
     index = PathIndex(in_folders, entries, skip_folder=skip_folder)
     folds: dict[str, dict[str, str]] = {}  # by the path of their lists, with a star for the split
     for name, columns in all_lists.items():
         fold = folds.setdefault(WORD.sub("*", name), {})
         rows = _names_column(name, columns, index)
+        is_unmatched = any(column.is_footage for column in columns) and not any(paths for *_, paths in rows)
         for split, entry, paths in rows:
             for file in (file for path in paths for file in index.files[path]):
                 if split == UNCLEAR:
@@ -131,8 +137,10 @@ def _splits_from_lists(
                 if len(paths) == 1 or not in_folders[file]:  # train/0002 and test/0002 are different sequences
                     fold[file] = most_held_out([split, fold.get(file, "")])
         stem = Path(name).stem
-        if name in listed.used or splits_of_names([stem]) or SPLIT_FILE.search(stem):  # others may be logs or settings
-            missing = (entry for split, entry, paths in rows if split in HELD_OUT and not paths)
+        # Other files may be logs or settings.
+        if is_unmatched or name in listed.used or splits_of_names([stem]) or SPLIT_FILE.search(stem):
+            held_out = (*HELD_OUT, UNCLEAR) if is_unmatched else HELD_OUT
+            missing = (entry for split, entry, paths in rows if split in held_out and not paths)
             listed.missing += [(name, entry) for entry in missing if not HEADING.fullmatch(entry)]
     if all_lists and not (listed.used or listed.unclear or skip_folder):
         return _splits_from_lists(all_lists, in_folders, skip_folder=True)
@@ -152,5 +160,6 @@ def _names_column(name: str, columns: list[Column], index: PathIndex) -> list[tu
 
     Exact names count twice, because a column of row numbers also matches 0001, 0002 and so on.
     """
-    found = [[(split, entry, index.find(entry, name)) for split, entry in column] for column in columns]
+    columns = sorted(columns, key=lambda column: not column.is_footage)  # the first wins if none names a file
+    found = [[(split, entry, index.find(entry, name)) for split, entry in column.entries] for column in columns]
     return max(found, key=lambda rows: sum(2 - index.is_respelled(entry) for _, entry, paths in rows if paths))

@@ -27,6 +27,9 @@ KAIST_LIST = re.compile(r"(train|test)-(all|day|night)-\d\d")
 """The number is the distance between the listed frames. It may differ between training and test lists."""
 FEW_LISTS = 20
 """In a folder with more text files than this, only those with a split in their name are read."""
+SPLIT_IN_JSON = re.compile(rb'"\w*(split|subset|set|partition|fold|train|val|test)(s|ing)?"', re.IGNORECASE)
+JSON_START = 2**16
+"""In bytes. Annotations may be huge, so they are parsed only if their start mentions a split."""
 
 
 def read_all(root: Path, files: Sequence[str]) -> Iterator[tuple[str, list[Column]]]:
@@ -46,15 +49,16 @@ def read_all(root: Path, files: Sequence[str]) -> Iterator[tuple[str, list[Colum
             is_about_all = is_near_top and (
                 ending in (".csv", ".tsv", ".yaml", ".yml")
                 or (ending == ".txt" and len(lists) <= FEW_LISTS and not path.stem.lower().startswith("readme"))
+                or ("json" in ending and len(lists) <= FEW_LISTS and _mentions_split(root / path))
                 or "split" in path.stem.lower()
                 or bool(captions and METADATA.search(path.name))
             )
             if (fold := HMDB_LIST.fullmatch(path.name)) and (hmdb_column := _read_hmdb_list(root / path)):
                 if fold[1] == "1":
-                    yield str(path), [hmdb_column]
+                    yield str(path), [Column(hmdb_column)]
             elif split or is_about_all:
                 # The empty entry stands for a list that cannot be read.
-                found = [{(split or "test", "")}] if is_declared and (root / path).is_file() else []
+                found = [Column({(split or "test", "")})] if is_declared and (root / path).is_file() else []
                 if ending not in WORKBOOKS:
                     with suppress_unless_encoding(ValueError, csv.Error):
                         found = _read_columns(root / path, split, is_declared=is_declared)
@@ -62,7 +66,13 @@ def read_all(root: Path, files: Sequence[str]) -> Iterator[tuple[str, list[Colum
                     yield str(path), found
 
 
-def _read_hmdb_list(path: Path) -> Column:
+def _mentions_split(json_file: Path) -> bool:
+    with suppress(OSError), json_file.open("rb") as opened:  # a clone may lack the footage
+        return bool(SPLIT_IN_JSON.search(opened.read(JSON_START)))
+    return False
+
+
+def _read_hmdb_list(path: Path) -> set[tuple[str, str]]:
     """Reads a list of HMDB51. Returns nothing for another kind of list, such as one with the numbers of classes."""
     with suppress_unless_encoding(ValueError):
         text = read_text(path).strip()

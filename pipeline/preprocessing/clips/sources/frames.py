@@ -133,7 +133,9 @@ def _divide_by_lists(source: params.Frames, files: list[str], images: Groups, la
     Frames that no list names stay in the sequence of their folder.
     """
     split_of = published_splits.splits_of_files(
-        paths.raw(source.path), files, [image for group in images.values() for image in group]
+        paths.raw(source.path),
+        source.without_ignored_splits(files),
+        [image for group in images.values() for image in group],
     )
     new_images, new_labels = Groups(), Groups()
     for folder, group in images.items():

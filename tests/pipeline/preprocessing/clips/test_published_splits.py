@@ -102,6 +102,10 @@ def splits_by(folder, name, text, encoding="utf-8"):
         ("splits.txt", f"video;split\n{ROWS}".replace(";", "\t")),
         ("a.tsv", ROWS.replace(";", "\t")),
         ("sets.txt", ROWS.replace(";", " ")),
+        (
+            "notes.json",
+            '[{"video": "1", "set": "train"}, {"video": "2", "set": "train"}, {"video": "café 3", "set": "test"}]',
+        ),
         ("splits.json", '{"0001": "train", "0002": "train", "café 3": "test"}'),
     ],
 )
@@ -120,6 +124,13 @@ def test_row_numbers_are_not_taken_for_names(tmp_path):
         ("a.csv", ROWS.replace("2.mp4;train", "2.mp4;"), "the split of 0002.mp4 is unclear"),
         ("a.csv", "video,is_test\n0001.mp4,0\n0002.mp4,1", "the split of 0001.mp4 is unclear"),
         ("a.csv", "train,test\n0001.mp4,0002.mp4\ncafé 3.mp4,", "is unclear"),
+        ("a.csv", "video,fold\n0001.mp4,0\n0002.mp4,1", "the split of 0001.mp4 is unclear"),
+        ("a.csv", "Aufnahme;CV fold 1\n0001;0\n0002;1", "the split of 0001 is unclear"),
+        ("a.csv", "video,test\n0001.mp4,0\n0002.mp4,1", "the split of 0001.mp4 is unclear"),
+        ("a.jsonl", '{"video": "0001.mp4", "fold": 0}', "the split of 0001.mp4 is unclear"),
+        ("a.csv", "note,video_id,split\nx,v_1,train\ny,v_2,test", "there is no v_2 to hold out"),
+        ("a.csv", "v_1.mp4,train\nv_2.mp4,test", "there is no v_2.mp4 to hold out"),
+        ("a.csv", "video,fold\nv_1,0\nv_2,1", "there is no v_1 to hold out"),
         ("splits.csv", "0001.mp4,A\n0002.mp4,B", "the split of 0001.mp4 is unclear"),
         ("a.csv", ROWS.replace("é", "Ã©"), "there is no cafÃ© 3.mp4 to hold out"),
         ("test.txt", "# for testing\n0001.mp4\ncafe3.mp4", "there is no cafe3.mp4 to hold out"),
@@ -128,7 +139,7 @@ def test_row_numbers_are_not_taken_for_names(tmp_path):
     ],
 )
 def test_a_split_that_is_not_understood_stops_the_run(tmp_path, name, text, problem):
-    with pytest.raises(InputError, match=f"{name}: .*{problem}"):
+    with pytest.raises(InputError, match=f"{name}: .*{problem}.*--ignore-split {name}"):
         splits_by(tmp_path, name, text)
 
 
@@ -143,6 +154,12 @@ def test_another_encoding_matters_only_in_a_split(tmp_path, encoding):
     ("name", "text"),
     [
         ("losses.csv", "epoch,split,loss\n1,train,0.5\n1,val,0.6"),
+        ("losses.csv", "iteration,phase,loss\n1,train,0.5\n2,val,0.6"),
+        ("losses.csv", "epoch,train,val\n1,0.5,0.6\n2,0.4,0.5"),
+        ("loss_by_split.csv", "step,split,loss,lr\n1,train,0.5,1e-3\n2,val,0.6,1e-3"),
+        ("runs.csv", "name,step,split,loss\nbase,1,train,0.5\nbase,1,val,0.6"),
+        ("val.csv", "step,loss\n1,0.5\n2,0.4"),
+        ("scores.csv", "fold,accuracy\n1,0.5\n2,0.4"),
         ("classes.csv", "video,label\n0001.mp4,train\n0002.mp4,car"),
         ("config.yaml", "train: {steps: 10}\ntest: {steps: 1}"),
     ],
