@@ -3,6 +3,7 @@
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -118,6 +119,9 @@ def _parse_records(path: Path, text: str, *, is_named: bool) -> list[Record]:
         text = re.sub(r"^([^,;\t\n]+) (\w+) *$", r"\1\t\2", text, flags=re.MULTILINE)  # as in `a.mp4 train`
     rows = tables.cells(text)
     first_wide = next((number for number, row in enumerate(rows) if sum(map(bool, row)) > 1), 0)  # below any title
+    second = [*chain(*rows[first_wide + 1 : first_wide + 2])]
+    if not is_named and any(map(SPLIT_COLUMN.fullmatch, second)) and any(map(_is_name_title, second)):
+        first_wide += 1  # the header has two rows
     for number in (first_wide, 0) if rows else ():
         header = [name.lower() for name in rows[number]]
         has_titles = any(NAME_COLUMN.fullmatch(name) or SPLIT_COLUMN.fullmatch(name) for name in header)

@@ -126,6 +126,7 @@ def test_row_numbers_are_not_taken_for_names(tmp_path):
         ("a.csv", "train,test\n0001.mp4,0002.mp4\ncafé 3.mp4,", "is unclear"),
         ("a.csv", "video,fold\n0001.mp4,0\n0002.mp4,1", "the split of 0001.mp4 is unclear"),
         ("a.csv", "Aufnahme;CV fold 1\n0001;0\n0002;1", "the split of 0001 is unclear"),
+        ("a.csv", "Data,Study\nvideo,fold\n0001.mp4,0", "the split of 0001.mp4 is unclear"),
         ("a.csv", "video,test\n0001.mp4,0\n0002.mp4,1", "the split of 0001.mp4 is unclear"),
         ("a.jsonl", '{"video": "0001.mp4", "fold": 0}', "the split of 0001.mp4 is unclear"),
         ("a.csv", "note,video_id,split\nx,v_1,train\ny,v_2,test", "there is no v_2 to hold out"),
