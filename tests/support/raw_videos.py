@@ -18,6 +18,6 @@ def write(name, *shots):
 CLIPS = load(REPOSITORY / "params.yaml").default_section(params.Clips)
 
 
-def write_video(path: Path, num_frames: int, rate: str = "25/1") -> None:
-    noise = np.random.default_rng(0).integers(0, 255, (72, 128, 3)).astype(np.uint8)
+def write_video(path: Path, num_frames: int, rate: str = "25/1", *, seed: int = 0) -> None:
+    noise = np.random.default_rng(seed).integers(0, 255, (72, 128, 3)).astype(np.uint8)
     video.write_mp4(path, (np.roll(noise, t, axis=1) for t in range(num_frames)), rate, crf=18)

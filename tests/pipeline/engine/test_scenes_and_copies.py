@@ -145,7 +145,7 @@ def test_copies_count_once_and_a_further_one_changes_no_key(raw, capsys):
 
     change(source={"test_videos": ["b.mp4"]})
     assert run_clips() == {"a", "b", "c"}  # or nothing would be left for training
-    write_video(raw / "d.mp4", 31)
+    write_video(raw / "d.mp4", 31, seed=1)
     assert run_clips() == {"b", "d"}
 
 

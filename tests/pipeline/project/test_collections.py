@@ -192,7 +192,11 @@ def test_fps_states_the_rate_of_a_stream_without_one(capsys):
 def test_a_table_of_ranges_gets_advice_that_works(capsys):
     write("a.mp4", "b.mp4")
     Path("raw/meta.csv").write_text("video_id,start,end,fold\na,5,30,0\nb,5,30,1\n")
-    assert "write a CSV file with the columns sequence (such as a.mp4) and split" in new(capsys)
+    with pytest.raises(SystemExit, match="meta.csv: the split of a is unclear"):
+        new(capsys)
+    Path("raw/folds.parquet").touch()
+    advice = new(capsys, "--ignore-split meta.csv")
+    assert "write a CSV file with the columns sequence (such as a.mp4) and split" in advice
     Path("raw/own.csv").write_text("sequence,split\na.mp4,train\nb.mp4,test\n")
     change_params(paths.PARAMS, {"datasets": {"mine": {"source": {"splits": "own.csv"}}}})
     assert splits() == {"a.mp4": 0, "b.mp4": "all"}
