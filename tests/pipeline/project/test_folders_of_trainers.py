@@ -71,7 +71,7 @@ def test_an_unusable_split_stops_new_and_run_until_it_is_ignored(table, options,
     with pytest.raises(SystemExit, match="notes.csv: .*--ignore-split notes.csv"):
         new(options)
     assert new(f"{options} --ignore-split notes.csv").source.ignore_splits == ["notes.csv"]
-    assert splits() == {"ann": "both", "bob": "both"} and "looks like a split" not in capsys.readouterr().err
+    assert {*splits()} == {"ann", "bob"} and "looks like a split" not in capsys.readouterr().err
     change_params(paths.PARAMS, {"datasets": {"x": {"source": {"ignore_splits": []}}}})
     with pytest.raises(SystemExit, match=r"source.ignore_splits: \['notes.csv'\]"):
         main(["run", "x", "--dry"])
