@@ -158,6 +158,13 @@ def changed(patterns: Iterable[object]) -> list[str]:
     return sorted(set(f"{tracked}{untracked}".split("\0")) - {""})
 
 
+def removed_links(folders: Iterable[Path]) -> list[str]:
+    """Returns the symbolic links that HEAD has in these folders, but that are gone or have become folders."""
+    entries = git("ls-tree", "-rz", "HEAD", "--", *map(str, folders)).split("\0")
+    links = (Path(entry.partition("\t")[2]) for entry in entries if entry.startswith("120000"))
+    return [str(link) for link in links if not (link.is_symlink() or link.is_file())]
+
+
 def commit_files(files: list[str], message: str) -> str:
     """Returns a commit of only these files. The branch and the index stay, so a failed push leaves nothing to undo."""
     with TemporaryDirectory() as folder:
@@ -176,7 +183,9 @@ def advance_to(commit: str, files: list[str]) -> None:
 def restore(files: list[str]) -> None:
     """Sets the files back to HEAD, and removes new ones. The caller has saved them in a commit."""
     git("update-index", "--add", "--remove", "--", *files)
-    git("restore", "--source=HEAD", "--staged", "--worktree", "--", *files)
+    # To put a link back, git would delete the folder that has replaced it, with all its files.
+    if files := [file for file in files if Path(file).is_symlink() or not Path(file).is_dir()]:
+        git("restore", "--source=HEAD", "--staged", "--worktree", "--", *files)
 
 
 def fast_forward(commit: str) -> None:

@@ -1,5 +1,6 @@
 """Pulls before a run, and pushes afterwards: first the files to the DVC remote, then a commit that names them."""
 
+import glob
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -254,8 +255,10 @@ class SyncedRun:
         return sorted(set(filter(None, map(transfer.footage_file, self._entries().values()))))
 
     def _changed_own_files(self) -> list[str]:
-        links = (link for name in self._entries() for stage in paths.PAGES for link in page_links.find(name, stage))
-        return git.changed([*OWN_FILES, *links, *filter(transfer.is_imported, self._footage_files())])
+        pages = [(name, stage) for name in self._entries() for stage in paths.PAGES]
+        links = (glob.escape(str(link)) for page in pages for link in page_links.find(*page))
+        changed = git.changed([*OWN_FILES, *links, *filter(transfer.is_imported, self._footage_files())])
+        return sorted([*changed, *git.removed_links(paths.page(*page) for page in pages)])
 
     def _require_committable_results(self) -> None:
         files = [table(name) for name in self._entries() for table in DATASET_LISTS]

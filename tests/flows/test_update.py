@@ -350,11 +350,12 @@ def test_an_earlier_report_moves_and_no_command_of_dvc_deletes_the_notes_beside_
         update.run()
     assert update.run() == 0 and page.read_bytes() == before
     assert all((page.parent / name).is_file() for name in ("drafts/a.txt", "media.own/b.txt"))
+    (among_media := page.parent / "media/c.txt").write_text("mine")
     assert "path: data/base/report\n" in paths.DVC_LOCK.read_text()
     with Repo() as repository:
         repository.reproduce("report@base", single_item=True, force=True)
         repository.checkout("report@base", force=True)
-    assert notes.read_text() == "mine"
+    assert notes.read_text() == among_media.read_text() == "mine"
     before, git = page.read_bytes(), "git -c user.name=test -c user.email=test@example.invalid"
     sh(folder, "git add .", f"git rm -q --cached {notes}", f"{git} commit -qm Update", "git clone -q . ../clone")
 

@@ -26,6 +26,19 @@ def test_links_follow_the_output_and_other_files_stay():
     assert (PAGE / "media/a.mp4").read_text() == "media/a.mp4"
 
 
+@pytest.mark.parametrize("has_link_to_folder", [False, True])
+def test_a_file_among_the_media_outlives_the_output(has_link_to_folder):
+    if has_link_to_folder:  # as in release 0.19
+        shutil.rmtree(PAGE / "media")
+        (PAGE / "media").symlink_to("../../data/mine/report/media")
+        page_links.renew("mine", "report")
+    (PAGE / "media/notes.txt").write_text("mine")
+    assert (PAGE / "media/a.mp4").read_text() == "media/a.mp4"
+    shutil.rmtree(OUTPUT / "media")
+    page_links.renew("mine", "report")
+    assert [(file.name, file.read_text()) for file in (PAGE / "media").iterdir()] == [("notes.txt", "mine")]
+
+
 def test_links_stay_until_the_output_is_pulled():
     shutil.rmtree(OUTPUT)
     page_links.renew("mine", "report")
@@ -35,9 +48,9 @@ def test_links_stay_until_the_output_is_pulled():
 def test_copies_become_links_again_unless_they_are_edited(tmp_path, monkeypatch):
     monkeypatch.chdir(shutil.copytree(Path.cwd(), tmp_path.with_name(f"{tmp_path.name}-copy")))
     (PAGE / "index.html").write_text("../../data/mine/report/index.html")
-    (notes := PAGE / "media/notes.txt").write_text("mine")
-    with pytest.raises(InputError, match="reports/mine/media would be replaced"):
+    (edited := PAGE / "media/a.mp4").write_text("mine")
+    with pytest.raises(InputError, match=r"reports/mine/media/a\.mp4 would be replaced"):
         page_links.renew("mine", "report")
-    notes.unlink()
+    edited.unlink()
     page_links.renew("mine", "report")
-    assert all(file.is_symlink() for file in PAGE.iterdir()) and (PAGE / "index.html").read_text() == "index.html"
+    assert all(file.is_symlink() for file in PAGE.rglob("*.*")) and (PAGE / "index.html").read_text() == "index.html"
