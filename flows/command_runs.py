@@ -7,7 +7,7 @@ from concurrent.futures import Future
 from functools import partial
 from typing import Any
 
-from prefect import State, flow, tags
+from prefect import State, flow, get_run_logger, tags
 from prefect.context import TagsContext
 from prefect.exceptions import Abort, TerminationSignal
 from prefect.settings import temporary_settings
@@ -56,7 +56,10 @@ def _run_as_flow(
         signal.signal(signal.SIGTERM, on_sigterm)
         # A task with tags would ask the server for their concurrency limits.
         with TagsContext(), Reporter().reporting() as reporter:
-            return tasks.capturing_errors(lambda: work(reporter), outcome)
+            state = tasks.capturing_errors(lambda: work(reporter), outcome)
+            if outcome.exception() and not state.is_cancelled():  # the command logs it only after the flow run
+                get_run_logger().error(state.message)
+            return state
 
     connection.silence("prefect")  # the command prints all that matters
     if not (problem := connection.check()):

@@ -50,11 +50,14 @@ def _require_own_server(event: str, arguments: tuple[Any, ...]) -> None:
             raise ConnectionRefusedError("the server has stopped")
 
 
-def check() -> str:
-    """Returns why the server of Prefect's settings cannot be used, or an empty string."""
+def check(*, is_starting: bool = False) -> str:
+    """Returns why the server of Prefect's settings cannot be used, or an empty string.
+
+    A server that is starting may be slow, so it gets Prefect's usual timeouts and retries.
+    """
     guard()
     try:
-        with temporary_settings(IMPATIENT), get_client(sync_client=True) as client:
+        with temporary_settings({} if is_starting else IMPATIENT), get_client(sync_client=True) as client:
             client.read_flows(limit=1)
     except Exception as error:
         return describe_error(error)

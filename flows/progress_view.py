@@ -28,6 +28,10 @@ from pipeline.training import curves
 
 PREVIEW_SIZE = (1200, 900)
 """Larger previews are shrunk, because the page is sent again and again."""
+TEST_CURVES = (
+    "`test_psnr` should rise above `test_flat_psnr`, which is the PSNR of a frame of one colour. `test_collapsed` "
+    "should be 0: it is 1 if the test frames are no better than that colour, and are flat or saturated."
+)
 
 
 class ProgressView:
@@ -76,7 +80,10 @@ def _page(job: Job, status: dict[str, Any]) -> str:
         pictures[f"Preview of step {int(preview.stem):,}"] = _read_preview(preview)
     if status["losses"].get("step"):
         pictures["Loss terms"] = _data_url("svg+xml", curves.as_svg(pd.DataFrame(status["losses"])).encode())
-    return "\n\n".join(f"**{title}**\n\n![{title}]({url})" for title, url in pictures.items()) or "No losses yet."
+    parts = [f"**{title}**\n\n![{title}]({url})" for title, url in pictures.items()]
+    if "test_collapsed" in status["losses"]:
+        parts.append(TEST_CURVES)
+    return "\n\n".join(parts) or "No losses yet."
 
 
 @lru_cache(maxsize=8)

@@ -65,7 +65,7 @@ def serve(port: int, host: str, existing: bool = False, prefix: str = "", only: 
         environment.select_server()
         from flows import connection, run_deployments  # they import Prefect, which reads the environment
 
-        if problem := connection.check():
+        if problem := connection.check(is_starting=not existing):
             raise InputError(problem)
         names = run_deployments.DeploymentNaming(prefix, is_shared=existing, only=only)
         print(f"The reports are at {reports_url}")
@@ -132,7 +132,9 @@ def _prefect_server(port: int, host: str, password: str) -> Iterator[None]:
         home.mkdir(0o700, parents=True, exist_ok=True)
         os.environ[environment.PROFILES] = str(environment.profiles_path().resolve())  # it does not move with the home
         os.environ.update(
-            _server_defaults(port), PREFECT_HOME=str(home), **{SERVER_PASSWORD: password, CLIENT_PASSWORD: password}
+            _server_defaults(port, home),
+            PREFECT_HOME=str(home),
+            **{SERVER_PASSWORD: password, CLIENT_PASSWORD: password},
         )
         command = [sys.executable, "-m", "flows.prefect_cli", "server", "start", "--host", host, "--port", str(port)]
         server = _ServerProcess(command, home / "server.log")
@@ -147,7 +149,7 @@ def _prefect_server(port: int, host: str, password: str) -> Iterator[None]:
             server.stop()
 
 
-def _server_defaults(port: int) -> dict[str, str]:
+def _server_defaults(port: int, home: Path) -> dict[str, str]:
     """Returns the variables that replace Prefect's defaults, except for settings that the user has made."""
     defaults = {
         # By default, every web site may use the API.
@@ -158,6 +160,8 @@ def _server_defaults(port: int) -> dict[str, str]:
         "server.events.expired_bucket_buffer": "P30D",
         # By default, a run fails if its pause ends while the server is down. The runner resumes it instead.
         "server.services.pause_expirations.enabled": "false",
+        # By default, all servers share one copy of the UI, which prefect_cli.py must not change.
+        "server.ui.static_directory": str(home / "ui"),
     }
     if environment.configured("PREFECT_SERVER_CORS_ALLOWED_ORIGINS", "server.api.cors_allowed_origins"):  # older name
         del defaults["server.api.cors_allowed_origins"]

@@ -59,6 +59,7 @@ def test_a_training_shows_its_progress_preview_and_curves_up_to_its_end(
     job.name, observer = WHOLE, Observer()
     observer.planned([job])
     view, losses = ProgressView(Target("train", "a"), observer), {"step": [5, 10], "generator_total": [4.0, 1.0]}
+    losses["test_collapsed"] = 2 * [float("nan")]
 
     monkeypatch.setattr("prefect.events.utilities.emit_event", emit_event := Mock())
 
@@ -78,6 +79,7 @@ def test_a_training_shows_its_progress_preview_and_curves_up_to_its_end(
     page, progress = sorted(in_flow(train), key=lambda artifact: artifact.type)
     assert "prefect.artifact.updated" not in str(emit_event.mock_calls), "the database would keep each refresh"
     assert page.key == "progress-train-a" and progress.description == "train@a: step 40 of 40"
+    assert "`test_collapsed` should be 0" in page.data
     preview, curves = map(base64.b64decode, re.findall(r"base64,([^)]+)", page.data))
     assert Image.open(BytesIO(preview)).getpixel((0, 0)) == pytest.approx((40, 0, 0), abs=2)
     assert ElementTree.fromstring(curves).find(".//{*}polyline").get("points") == "50.0,0.0 100.0,75.0"

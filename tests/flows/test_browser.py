@@ -13,6 +13,7 @@ from playwright.sync_api import Page, expect
 from flows import environment, reports_server
 from flows.reporter import STOPPED
 from flows.run_deployments import HEARTBEAT
+from tests.flows.conftest import Server
 from tests.flows.deployment_run import start, wait_for_slow_clip, write_slow_clip
 from tests.support.processes import MAX_SECONDS, assert_ended, wait_for
 
@@ -29,6 +30,14 @@ def tab(chromium, server) -> Iterator[Page]:
         session.send("Network.setBlockedURLs", {"urls": ["https://*"]})  # the UI's analytics
         yield tab
     (server.project.root / "go").touch()
+
+
+def log_in(tab: Page, server: Server) -> None:
+    tab.goto(server.url)
+    tab.locator("input[type=password]").fill(server.password)
+    tab.keyboard.press("Enter")
+    tab.wait_for_url("**/dashboard*")
+    tab.goto("about:blank")
 
 
 def press(tab: Page, page: str, action: str, seconds: int = 0) -> None:
@@ -64,11 +73,7 @@ def test_pause_resume_cancel_retry_and_delete_do_what_they_say(server, tab):
         events = server.http.post(f"{server.url}/api/events/filter", json={"filter": wanted}).json()["events"]
         return events[0]["event"] if events else ""
 
-    tab.goto(server.url)
-    tab.locator("input[type=password]").fill(server.password)
-    tab.keyboard.press("Enter")
-    tab.wait_for_url("**/dashboard*")
-    tab.goto("about:blank")
+    log_in(tab, server)
     write_slow_clip(project)
     settings = (project.root / "params.yaml").read_text()
     run = start(recompute="clips")
@@ -95,6 +100,20 @@ def test_pause_resume_cancel_retry_and_delete_do_what_they_say(server, tab):
         stop("Delete", "Deleted")
     finally:
         (project.root / "params.yaml").write_text(settings)
+
+
+def test_an_open_logs_tab_shows_an_error_that_arrives_after_the_end_of_the_run(server, tab):
+    def post(path: str, content: object) -> httpx.Response:
+        return server.http.post(f"{server.url}/api/{path}/", json=content).raise_for_status()
+
+    flow = post("flows", {"name": "ended"}).json()["id"]
+    run = post("flow_runs", {"flow_id": flow, "state": {"type": "FAILED"}}).json()
+    log_in(tab, server)
+    tab.goto(f"{server.url}/runs/flow-run/{run['id']}")
+    tab.get_by_text("did not produce any logs").wait_for()
+    error = {"name": "vid2vid", "level": 40, "message": "the disk is full", "timestamp": run["created"]}
+    post("logs", [error | {"flow_run_id": run["id"]}])
+    tab.get_by_text("the disk is full").wait_for()
 
 
 def test_a_report_is_of_one_model_after_a_retraining(server, tab, monkeypatch):

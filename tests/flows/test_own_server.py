@@ -119,6 +119,16 @@ def test_the_password_is_used_only_for_the_own_server(here, file, text, expected
     assert (CLIENT_PASSWORD in os.environ) == (expected == OWN[API_URL])
 
 
+def test_a_server_that_is_starting_may_miss_the_first_request(other_server, monkeypatch):
+    answers = Mock(side_effect=[httpx.ReadTimeout("busy"), httpx.Response(200, json=[])])
+    monkeypatch.setattr(httpx.HTTPTransport, "handle_request", answers)
+    monkeypatch.setattr("time.sleep", Mock())
+    with temporary_settings(
+        {"api.url": other_server[0], "client.server_version_check_enabled": False, "client.csrf_support_enabled": False}
+    ):
+        assert not connection.check(is_starting=True) and answers.call_count == 2
+
+
 def test_experiments_find_the_server_but_other_machines_do_not(here, tmp_path, monkeypatch):
     with own_server.recording() as record:
         record(OWN)
