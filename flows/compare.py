@@ -30,6 +30,7 @@ from pipeline.runtime.progress import notice, track
 
 CHECKED_CLIPS = 50
 """At most this many test clips are read, to see whether all experiments have the same."""
+SEGMENTER = "segmentation.weights_from"
 
 
 @outputs.clean_up_on_signals()
@@ -58,6 +59,7 @@ def run(
     with arrays.temporary_folder() as copies:
         experiments = _open_experiments([label for label in parsed if label not in folders], datasets, copies)
         methods = {experiment.label: experiment.as_method() for experiment in experiments}
+        _name_shared_segmenter(experiments)
         clips, are_same = _common_clips(experiments)
         groups = experiments[0].groups() if are_same else {}
         out = out or paths.REPORTS / f"{experiments[0].dataset}.compare"
@@ -139,6 +141,14 @@ def _open_experiments(labels: list[str], datasets: list[str], copies: Path) -> l
             raise InputError(f"the section evaluate of {dataset} has changed: `vid2vid run {dataset}` applies it")
         experiments.append(experiment)
     return experiments
+
+
+def _name_shared_segmenter(experiments: list[Experiment]) -> None:
+    """Settings leave out the name of their own dataset. If another dataset uses its segmenter, both must name it."""
+    named = {experiment.settings.get(SEGMENTER) for experiment in experiments}
+    for experiment in experiments:
+        if experiment.dataset in named and experiment.recorded_entry().segmentation.weights_from == experiment.dataset:
+            experiment.settings[SEGMENTER] = experiment.dataset
 
 
 def _common_clips(experiments: list[Experiment]) -> tuple[list[RealClip], bool]:

@@ -3,6 +3,7 @@
 import json
 import shutil
 from pathlib import Path
+from unittest.mock import Mock
 
 import av
 import numpy as np
@@ -10,6 +11,7 @@ import pandas as pd
 import pytest
 from PIL import Image
 
+from flows import compare
 from flows.experiments import Experiment
 from pipeline import paths
 from pipeline.__main__ import main
@@ -60,6 +62,15 @@ def test_our_own_frames_reproduce_the_scores_of_the_report(capsys):
     assert of_score["fake"]["sharpness"] == pytest.approx(of_report["vid2vid"]["sharpness"])
     with pytest.raises(SystemExit, match=r"scored is a folder of scores: .* LABEL=FOLDER"):
         main(["compare", "base", "scored"])
+
+
+def test_a_shared_segmenter_is_an_equal_setting():
+    own = Experiment("base", "base", "", Path())
+    borrower = Mock(dataset="other", settings={compare.SEGMENTER: "base"})
+    compare._name_shared_segmenter([own])
+    assert compare.SEGMENTER not in own.settings
+    compare._name_shared_segmenter([own, borrower])
+    assert own.settings[compare.SEGMENTER] == "base"
 
 
 def test_late_and_cropped_results_are_named_and_then_get_their_true_scores(capsys):

@@ -1,10 +1,11 @@
 """Scores the videos of all methods -> reports/<dataset>.tables/ with index.html, tables.csv and tables.tex."""
 
 import json
+import re
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import chain, zip_longest
+from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -18,13 +19,35 @@ from pipeline.evaluation.baselines.methods import METHODS, Method
 from pipeline.evaluation.map_scores import true_labels
 from pipeline.evaluation.real_clips import RealClip, real_clips
 from pipeline.evaluation.report import page
+from pipeline.evaluation.report.comparison import describe_chance, with_intervals
 from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
-from pipeline.evaluation.report.score_table import TableRow, as_latex, describe_left_out, score_rows
+from pipeline.evaluation.report.score_table import TableRow, as_latex, describe_left_out, describe_winner, score_rows
 from pipeline.evaluation.scoring import drop_unsuitable_metrics, score
 from pipeline.evaluation.seen_footage import SplitFacts, fair_test
 from pipeline.io import manifest
-from pipeline.params.metrics import METRICS, REAL
+from pipeline.io.split_table import read_index
+from pipeline.params.metrics import REAL
 from pipeline.preprocessing.conditions.maps import Maps
+
+LABELS = {name: method.label for name, method in METHODS.items()} | {"copy_last_frame": "copy last frame"}
+MEANINGS = {
+    "custom": "is the generator of your own code",
+    "vid2vid": "generates each frame from its maps, and from the frames that it has generated before",
+    "pix2pix_hd": "is a model for single images, so it generates each frame alone",
+    "covst": "(Coherent Online Video Style Transfer) is pix2pixHD with the previous frame's features, which it warps "
+    "by the real optical flow",
+    "each_alone": "is vid2vid, but generates each frame alone",
+    "no_foreground": "is vid2vid without its separate network for objects, such as cars",
+    "no_video_discriminator": "is vid2vid, trained without the discriminator that judges motion",
+    "no_warping": "is vid2vid, but does not reuse the pixels of its previous frame",
+    "prednet": "is a recurrent network that predicts the next frame from the errors of its earlier predictions",
+    "mcnet": "(Motion-Content Network) predicts the next frame from the last one and the changes before it",
+    "predicted_maps": "predicts the next maps, from which vid2vid generates the frames",
+    "copy_last_frame": "repeats the last real frame, and needs no training",
+}
+PROPOSED = ("custom", "vid2vid", "predicted_maps")
+"""The first of these that a table has gets its first column, and is compared with the others."""
+PREDICTED_MIOU = "How well the predicted maps agree with the real ones. 1: completely."
 
 
 def run(
@@ -70,12 +93,18 @@ def run(
         predictions = as_table(predicted, list(predicted))
         predictions.to_csv(context.out / "predictions.csv", index=False)
     longest = sorted(test, key=lambda clip: -len(clip.times))[: shown.clips]
+    sequences = read_index(dataset, "test").set_index("clip")["sequence"]
+    group_of = sequences.map(lambda name: split_facts["groups"].get(name, name) if split_facts else name)
     values = {
         "name": dataset_name,
         "key": context.made_by["key"],
         "clips": [_write_videos(clip, first_seed, maps.for_clip(clip.name), media, shown.crf) for clip in longest],
-        "lengths": {length: [len(clip.times) for clip in group] for length, group in groups.items()},
-        "test": _join_records([of_length["test"] for of_length in scores.values()]),
+        "tables": {length: _page_table(own, scores[length], group_of) for length, own in _by_length(table)},
+        "predictions": _page_predictions(predictions) if predictors else None,
+        "compared": _proposed_first(table)["method"].unique().tolist(),
+        "methods": METHODS,
+        "labels": LABELS,
+        "meanings": MEANINGS,
         "footage": about["footage"],
         "left_out": describe_left_out(about),
         "seeds": settings.seeds,
@@ -83,7 +112,7 @@ def run(
         "is_paper_entry": _is_paper_entry(training, test[0]),
         "coarse_side": _coarse_side(vid2vid),
     }
-    page.write(context.out, "tables.html.j2", values | _page_tables(table, predictions))
+    page.write(context.out, "tables.html.j2", values)
 
 
 def _group_by_length(clips: list[RealClip], long_frames: int) -> dict[str, list[RealClip]]:
@@ -97,10 +126,6 @@ def _join_lengths(scores: dict[str, dict[str, Any]], names: list[str], p: params
     """Returns one table with the scores of the short clips and of the long ones."""
     tables = [as_table(own, names).assign(sequences=length, **_records(own, p)) for length, own in scores.items()]
     return pd.concat(tables)
-
-
-def _join_records(records: list[dict[str, Any]]) -> dict[str, str]:
-    return {name: " and ".join(str(own[name]) for own in records if name in own) for name in chain(*records)}
 
 
 def _by_length(table: pd.DataFrame) -> Iterable[tuple[Any, pd.DataFrame]]:
@@ -139,16 +164,48 @@ def _as_latex(table: pd.DataFrame, length: str, test: dict[str, Any], settings: 
     return as_latex(labels, rows, f"{caption}{seeds}. For sharpness, 1 is best.", label=f"methods-{length}")
 
 
-def _page_tables(table: pd.DataFrame, predictions: pd.DataFrame) -> dict[str, Any]:
-    """Returns what the page needs to show both tables."""
-    return {
-        "tables": {length: _rows(own) for length, own in _by_length(table)},
-        "compared": [*dict.fromkeys(table["method"])],
-        "methods": METHODS,
-        "metrics": [metric for metric in METRICS if metric.key in table],
-        "predictions": predictions.to_dict("records"),
-        "predicted_frames": [n for n in prediction_scores.FRAMES if f"psnr_{n}" in predictions],
-    }
+def _proposed_first(table: pd.DataFrame) -> pd.DataFrame:
+    rank = {method: number for number, method in enumerate(PROPOSED)}
+    return table.sort_values("method", key=lambda methods: methods.astype(str).map(rank), kind="stable")
+
+
+def _page_table(table: pd.DataFrame, scores: dict[str, Any], group_of: pd.Series) -> dict[str, Any]:
+    """Returns the rows of a table, who wins, and what may be chance. `group_of`: the group of each test clip."""
+    table = _proposed_first(table)
+    labels = [LABELS[method] for method in table["method"]]
+    clip_scores = [_mean_of_seeds(scores["clips"], method, group_of) for method in table["method"]]
+    rows = []
+    for row in _rows(table):
+        below = zip_longest(row.uncertainties, with_intervals(row, clip_scores).uncertainties, fillvalue="")
+        rows.append(replace(row, uncertainties=["\n".join(texts).strip() for texts in below]))
+    test, num_groups = scores["test"], clip_scores[0]["group"].nunique()
+    size = f"{test['frames']:,} frames in {with_unit(test['clips'], 'clip')} of {with_unit(num_groups, 'group')}"
+    result = f"On {size}, {describe_winner(labels[0], labels[1:], rows)}"
+    chance = describe_chance(labels[0], rows, num_groups)
+    return {"labels": labels, "rows": rows, "test": test, "result": result, "chance": chance}
+
+
+def _mean_of_seeds(rows: list[dict[str, Any]], method: str, group_of: pd.Series) -> pd.DataFrame:
+    """Returns the scores of a method for each clip, with the clip's group."""
+    own = pd.DataFrame(row for row in rows if row["method"].rpartition("-")[0] == method)
+    means = own.drop(columns="method").set_index("clip").astype(float).groupby("clip").mean()
+    return means.assign(group=group_of).reset_index()
+
+
+def _page_predictions(table: pd.DataFrame) -> dict[str, Any]:
+    """Returns a row for each predicted frame and metric, and who wins."""
+    table = _proposed_first(pd.concat([table[1:], table[:1]]))  # the copy of the last frame comes last
+    labels = [LABELS[method] for method in table["method"]]
+    frames = [n for n in prediction_scores.FRAMES if f"psnr_{n}" in table]
+    rows = []
+    for n in frames:
+        for row in _rows(table.rename(columns=lambda name, n=n: re.sub(rf"_{n}(?!\d)", "", name))):
+            assert row.metric
+            sentence = PREDICTED_MIOU if row.metric.key == "miou" else row.metric.sentence
+            metric = replace(row.metric, label=f"{row.metric.label} of frame {n}", sentence=sentence * (n == frames[0]))
+            rows.append(replace(row, name=metric.label_and_arrow, metric=metric))
+    result = f"In predictions, {describe_winner(labels[0], labels[1:], rows)}"
+    return {"methods": [*table["method"]], "labels": labels, "frames": frames, "rows": rows, "result": result}
 
 
 def _rows(table: pd.DataFrame) -> list[TableRow]:

@@ -22,7 +22,7 @@ from pipeline.evaluation.report.score_table import WIDTH, TableRow, as_latex, as
 from pipeline.inference.provenance import flat_settings
 from pipeline.io.tables import escape_formula
 from pipeline.io.training_status import MAX_POINTS
-from pipeline.params.metrics import MIN_GROUPS, REAL, TRAINING_FOOTAGE, method_labels
+from pipeline.params.metrics import BASELINE_MEANINGS, MIN_GROUPS, REAL, TRAINING_FOOTAGE, method_labels
 from pipeline.training.diagnostics import TEST_LOSS, TEST_WINDOWS
 
 TABLE, LATEX, CLIP_SCORES = FILES = "comparison.csv", "comparison.tex", "clip_scores.csv"
@@ -58,8 +58,9 @@ class ComparedMethod:
     def baselines(self) -> list[ComparedMethod]:
         """Returns the trivial methods that were scored together with this one."""
         labels = {key: label for key, label in method_labels(self.scores).items() if key not in ("vid2vid", REAL)}
-        baseline = replace(self, settings={}, losses=None, note="", is_baseline=True)
-        return [replace(baseline, label=label, key=key) for key, label in labels.items()]
+        notes = {key: f'The baseline "{labels.get(key)}" {meaning}.' for key, meaning in BASELINE_MEANINGS.items()}
+        baseline = replace(self, settings={}, losses=None, is_baseline=True)
+        return [replace(baseline, label=label, key=key, note=notes.get(key, "")) for key, label in labels.items()]
 
     def clip_frames(self) -> dict[str, int]:
         """Returns the number of scored frames of each clip."""
@@ -97,8 +98,8 @@ def write(
     scores = score_rows([method.scores[method.key] for method in methods], ranked=True, unranked=unranked)
     paired = clip_scores if is_fair else []
     settings = _differing([method.settings for method in methods])
-    unrounded = [_with_intervals(_unrounded(row, methods), paired) for row in scores]
-    scores = [_with_intervals(row, paired) for row in scores]
+    unrounded = [with_intervals(_unrounded(row, methods), paired) for row in scores]
+    scores = [with_intervals(row, paired) for row in scores]
     rows = [*settings, *scores]
     test = dict(chain(*(method.scores["test"].items() for method in reversed(methods))))
     notes = _notes(methods, scores, test, num_groups=clip_scores[0]["group"].nunique() if is_fair else 0)
@@ -135,7 +136,8 @@ def _unrounded(row: TableRow, methods: Sequence[ComparedMethod]) -> TableRow:
     return replace(row, cells=["–" if value is None else str(value) for value in values], decimals=row.decimals + 2)
 
 
-def _with_intervals(row: TableRow, clip_scores: list[pd.DataFrame]) -> TableRow:
+def with_intervals(row: TableRow, clip_scores: list[pd.DataFrame]) -> TableRow:
+    """Adds the interval of each method's difference from the first. `clip_scores`: a table for each method."""
     assert row.metric
     texts = [""] * len(clip_scores)
     for number, other in enumerate(clip_scores[1:], start=1):
@@ -169,20 +171,22 @@ def _notes(methods: Sequence[ComparedMethod], rows: list[TableRow], test: dict[s
         f"Scores of {size}"
         + (f", after {with_unit(_given(test), 'given frame')} of each clip." if _given(test) else ".")
     ]
-    if num_groups < MIN_GROUPS:
-        notes.append(f"Intervals need at least {MIN_GROUPS} test groups, so any difference may be chance.")
-    else:
-        notes.append(
-            f"Brackets give the {bootstrap.CONFIDENCE:.0%} interval of the difference from {methods[0].label}, "
-            "by a paired bootstrap over the groups. † marks those that include 0: the difference may be chance."
-        )
-        notes += [
-            f"{row.metric.label} is not a mean, and has no interval." for row in rows if row.metric and row.metric.pool
-        ]
+    notes += describe_chance(methods[0].label, rows, num_groups)
     notes += [f"For {row.name}, 1 is best." for row in rows if row.metric and row.metric.better == "near 1"]
     for metric in (row.metric for row in rows if row.metric and f"{row.metric.key}_warning" in test):
         notes.append(f"{metric.label} has only {test[f'{metric.key}_samples']} samples, but needs {metric.enough}.")
     return [*notes, *of_methods]
+
+
+def describe_chance(first: str, rows: Sequence[TableRow], num_groups: int) -> list[str]:
+    """Returns the sentences that say which differences from the method `first` may be chance."""
+    if num_groups < MIN_GROUPS:
+        return [f"Intervals need at least {MIN_GROUPS} test groups, so any difference may be chance."]
+    return [
+        f"Brackets give the {bootstrap.CONFIDENCE:.0%} interval of the difference from {first}, "
+        "by a paired bootstrap over the groups. † marks those that include 0: the difference may be chance.",
+        *(f"{row.metric.label} is not a mean, and has no interval." for row in rows if row.metric and row.metric.pool),
+    ]
 
 
 def _given(test: dict[str, Any]) -> int:

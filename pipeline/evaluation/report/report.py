@@ -29,6 +29,7 @@ from pipeline.preprocessing.conditions.edges import EdgeCondition
 from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.segmenter.scores import label_scores
 from pipeline.training.curves import loss_curves
+from pipeline.training.diagnostics import TEST_CYCLE
 from pipeline.vision import visualize
 
 STILLS = 5
@@ -36,7 +37,8 @@ STILLS = 5
 PREVIEWS = 3
 """Number of preview images from the training."""
 CURVES = {
-    "test_perceptual": "How different test frames look from the real ones. If it rises, the model overfits.",
+    "test_perceptual": "How different test frames look from the real ones. Neighbouring points measure different "
+    f"frames, so compare points {TEST_CYCLE} steps apart. A lasting rise within a phase suggests overfitting.",
     "perceptual": "How different training frames look from the real ones.",
     "reconstruction": "How far the colours of training frames are from the real ones.",
     "generator_total": "The weighted sum of all losses of the generator.",

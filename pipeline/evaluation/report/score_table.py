@@ -102,26 +102,29 @@ class ModelScores:
         rows = score_rows([scores[method] for method in names], ranked=True, unranked=truth)
         model, *baselines = (label for method, label in names.items() if method != REAL)
         labels = [model, *(f"{label} (baseline)" for label in baselines), *[f"{real} (ground truth)"] * len(truth)]
-        contested = [row for row in rows if row.cells[0] != "–" and set(row.cells[1 : 1 + len(baselines)]) - {"–"}]
         where = f"On {scores['test'].get('footage', 'test footage')} ({with_unit(scores['test']['frames'], 'frame')})"
         left_out = describe_left_out(scores["test"])
         if UNEDITED in names and scores[UNEDITED].get("psnr") is None:
             return cls(labels, rows, f"{where}, the scores measure only flicker, because the edit has no ground truth.")
-        if not contested:
-            return cls(labels, rows, f"{where}, {model} has no baseline to compare with.{left_out}")
-        first, wins = contested[0], sum(0 in row.best for row in contested)
-        assert first.metric
-        quoted = {f'"{name}"': cell for name, cell in zip(baselines, first.cells[1:], strict=False)}
-        unscored = " and ".join(name for name, cell in quoted.items() if cell == "–")
-        if first.best == [0]:
-            verdict = f"{model} beats {' and '.join(name for name, cell in quoted.items() if cell != '–')}"
-        else:
-            rival = baselines[first.best[-1] - 1]
-            verdict = f'the baseline "{rival}" {"equals" if 0 in first.best else "beats"} {model}'
-        count = f"{model} is best in {wins} of {len(contested)} scores"
-        score = first.metric.label + (f", which does not apply to {unscored}" if unscored else "")
-        result = f"{where}, {verdict} in the most important score, {score}; {count}."
-        return cls(labels, rows, result + left_out)
+        return cls(labels, rows, f"{where}, {describe_winner(model, baselines, rows)}{left_out}")
+
+
+def describe_winner(model: str, baselines: Sequence[str], rows: Sequence[TableRow]) -> str:
+    """Returns the end of a sentence that says who wins. The model has the first column, and the baselines follow."""
+    contested = [row for row in rows if row.cells[0] != "–" and set(row.cells[1 : 1 + len(baselines)]) - {"–"}]
+    if not contested:
+        return f"{model} has no baseline to compare with."
+    first, wins = contested[0], sum(0 in row.best for row in contested)
+    assert first.metric
+    quoted = {f'"{name}"': cell for name, cell in zip(baselines, first.cells[1:], strict=False)}
+    unscored = " and ".join(name for name, cell in quoted.items() if cell == "–")
+    if first.best == [0]:
+        verdict = f"{model} beats {' and '.join(name for name, cell in quoted.items() if cell != '–')}"
+    else:
+        rival = baselines[first.best[-1] - 1]
+        verdict = f'the baseline "{rival}" {"equals" if 0 in first.best else "beats"} {model}'
+    score = first.metric.label + (f", which does not apply to {unscored}" if unscored else "")
+    return f"{verdict} in the most important score, {score}; {model} is best in {wins} of {len(contested)} scores."
 
 
 def describe_left_out(test: Mapping[str, Any]) -> str:

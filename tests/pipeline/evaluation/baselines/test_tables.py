@@ -20,7 +20,7 @@ from tests.support.synthesized_clips import EVALUATION, SynthesizedClips
 def test_the_page_shows_the_scores_of_all_methods(tmp_path):
     """The frames of covst have six times as much noise as those of vid2vid."""
     clips = SynthesizedClips(tmp_path, {"drive-1": 6, "drive-2": 12})
-    manifest.write(clips.folder("methods"), [{"clip": f"{method}-1", "key": "0"} for method in ("vid2vid", "covst")])
+    manifest.write(clips.folder("methods"), [{"clip": f"{method}-1", "key": "0"} for method in ("covst", "vid2vid")])
     for method in ("vid2vid-1", "covst-1"):
         (networks := paths.networks(clips.folder("methods") / method)).mkdir(parents=True)
         (networks / "generator.json").write_text('{"generator": {"width": 8}}')
@@ -41,7 +41,11 @@ def test_the_page_shows_the_scores_of_all_methods(tmp_path):
         assert table["psnr"][length, "vid2vid"] > table["psnr"][length, "covst"] + 12  # 6 times the noise is 15.6 dB
     page = Page((clips.folder("tables") / "index.html").read_text())
     assert {f"media/drive-2.{key}.mp4" for key in ("vid2vid-1", "covst-1", "maps", "real")} <= page.files
-    assert "Long sequences" in page.words() and "5.55" not in page.words()  # the paper's figure is of Cityscapes
+    assert (
+        "Which is best on long clips?" in page.words() and "5.55" not in page.words()
+    )  # the paper's figure is of Cityscapes
+    assert 'On 12 frames in 1 clip of 1 group, vid2vid beats "COVST" in the most important score' in page.words()
+    assert "any difference may be chance" in page.words() and "Coherent Online Video" in page.words()
     assert "width 8, MobileNetV2 instead of VGG19" in page.words()
     assert (clips.folder("tables") / "tables.tex").read_text().count(r"\begin{table*}") == 2
 
@@ -61,6 +65,24 @@ def test_the_table_has_mean_and_deviation_over_the_seeds():
     assert r"{vid2vid (width 8)} & \textbf{22.00 $\pm$ 2.83} \\" in latex and r"(width 8)} & 10.00 \\" in latex
 
 
+def test_intervals_are_of_the_mean_over_the_seeds():
+    psnrs = {"covst-1": 22.0, "covst-2": 24.0, "vid2vid-1": 20.0, "vid2vid-2": 20.0}
+    clips = [{"clip": str(n), "method": name, "frames": 5, "psnr": psnrs[name]} for name in psnrs for n in range(10)]
+    scores = {name: {"psnr": psnr} for name, psnr in psnrs.items()} | {"test": {"frames": 50, "clips": 10}}
+    group_of = pd.Series({str(n): str(n) for n in range(10)})
+    shown = tables._page_table(tables.as_table(scores, [*psnrs]), scores | {"clips": clips}, group_of)
+    (row,) = shown["rows"]
+    assert (row.cells, row.best, row.uncertainties) == (["20.00", "23.00"], [1], ["± 0.00", "± 1.41\n[+3.00, +3.00]"])
+    assert 'the baseline "COVST" beats vid2vid' in shown["result"] and "difference from vid2vid" in shown["chance"][0]
+
+
+def test_each_predicted_frame_has_its_own_winner():
+    scores = {"copy_last_frame-0": {"psnr_1": 30.0, "psnr_10": 10.0}, "prednet-1": {"psnr_1": 25.0, "psnr_10": 15.0}}
+    shown = tables._page_predictions(tables.as_table(scores, [*scores]))
+    winners = [(row.name, shown["labels"][row.best[0]]) for row in shown["rows"]]
+    assert winners == [("PSNR of frame 1 ↑", "copy last frame"), ("PSNR of frame 10 ↑", "PredNet")]
+
+
 @pytest.mark.parametrize(("method", "width"), [("prednet", 48), ("mcnet", 64)])
 def test_networks_of_other_papers_are_never_wider_than_published(method, width):
     all_params = load(REPOSITORY / "params.yaml")
@@ -69,7 +91,7 @@ def test_networks_of_other_papers_are_never_wider_than_published(method, width):
 
 
 def test_every_method_has_a_name_in_params():
-    assert tuple(METHODS) == get_args(params.MethodName)
+    assert tuple(METHODS) == get_args(params.MethodName) and tables.MEANINGS.keys() == tables.LABELS.keys()
 
 
 def test_an_ablation_of_a_part_that_is_not_used_is_refused(tmp_path):

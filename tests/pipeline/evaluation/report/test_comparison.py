@@ -74,6 +74,7 @@ def test_baselines_have_the_scores_of_the_report():
     mine = method("mine", [20] * 12, 90)
     mine.scores.update(copy_first_frame={"psnr": 15}, real={})
     assert [(one.label, one.scores[one.key]) for one in mine.baselines()] == [("copy first frame", {"psnr": 15})]
+    assert mine.baselines()[0].note == 'The baseline "copy first frame" repeats the first real frame of each test clip.'
 
 
 def test_a_large_score_does_not_hide_the_difference_of_small_ones():

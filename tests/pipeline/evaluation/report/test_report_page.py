@@ -101,6 +101,8 @@ def test_a_click_enlarges_a_video(page):
 def test_the_page_does_not_scroll_sideways(page, width):
     page.set_viewport_size({"width": width, "height": 640})
     page.evaluate("() => { for (const one of document.querySelectorAll('details')) one.open = true; }")
+    page.locator(".scores td").evaluate_all("cells => cells.forEach(cell => cell.textContent = '0.00000001234567')")
+    page.locator("p code").first.evaluate("code => code.textContent = 'long_name'.repeat(9)")
     assert page.evaluate("() => document.scrollingElement.scrollWidth - innerWidth") <= 0
 
 
