@@ -34,8 +34,8 @@ MEANINGS = {
     "custom": "is the generator of your own code",
     "vid2vid": "generates each frame from its maps, and from the frames that it has generated before",
     "pix2pix_hd": "is a model for single images, so it generates each frame alone",
-    "covst": "(Coherent Online Video Style Transfer) is pix2pixHD with the previous frame's features, which it warps "
-    "by the real optical flow",
+    "covst": "(Coherent Online Video Style Transfer) is the image model pix2pixHD with the previous frame's features, "
+    "which it warps by the real optical flow",
     "each_alone": "is vid2vid, but generates each frame alone",
     "no_foreground": "is vid2vid without its separate network for objects, such as cars",
     "no_video_discriminator": "is vid2vid, trained without the discriminator that judges motion",
