@@ -23,4 +23,4 @@ def test_all_stages_work_and_a_second_run_reuses_their_results(project):
             assert not summary.failed, summary.failed
             assert summary.computed == 0 or run == "first"
     assert "rendered video" in (paths.stage("smoke", "report") / "index.html").read_text()
-    assert "copy of the last frame" in (paths.stage("smoke", "tables") / "index.html").read_text()
+    assert "copy last frame" in (paths.stage("smoke", "tables") / "index.html").read_text()

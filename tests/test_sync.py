@@ -16,7 +16,7 @@ import numpy as np
 import pytest
 
 from flows import driver, environment, stage_locks
-from flows.sync import synced_run, transfer, unattended
+from flows.sync import git, synced_run, transfer, unattended
 from pipeline.__main__ import main
 from pipeline.io import dvc_lock, video
 from tests.conftest import AT_START, IN_PROCESS, REPOSITORY, change_params
@@ -304,3 +304,14 @@ def test_a_stalled_transfer_is_stopped_and_retried(lab, failing_server, monkeypa
         log.warn.side_effect = lambda _: (gpu / ".dvc/config.local").unlink()  # the remote is back
         sync(gpu, "--stage clips")
     assert "without progress" in log.warn.call_args.args[0] and (gpu / "data/m/clips").is_dir()
+
+
+def test_a_link_that_became_a_folder_is_committed_and_its_files_survive_a_restore(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    start = ("git init -q", "git config user.name test", "git config user.email test@example.invalid", "mkdir page")
+    sh(tmp_path, *start, "ln -s ../output page/media", "git add .", "git commit -qm Link", "rm page/media")
+    sh(tmp_path, "mkdir page/media", "ln -s ../../output/a page/media/a", "echo mine > page/media/notes.txt")
+    files = [*git.removed_links([Path("page")]), "page/media/a"]
+    assert git.git("ls-tree", "-r", "--name-only", git.commit_files(files, "Links")).split() == ["page/media/a"]
+    git.restore(files)
+    assert [file.name for file in Path("page/media").iterdir()] == ["notes.txt"]
