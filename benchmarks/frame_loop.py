@@ -28,11 +28,11 @@ from pipeline.inference.folder import PREPROCESSING_FILE
 from pipeline.inference.generator import TrainedGenerator, save_generator
 from pipeline.inference.model import StoredClip
 from pipeline.io import arrays, video
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import MapKind, Maps
+from pipeline.maps.conditions.preprocessing import Preprocessing
 from pipeline.params.file import load
 from pipeline.preprocessing.backends.edges import canny
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import MapKind, Maps
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime import determinism
 from pipeline.training.networks import generator_arguments
 

@@ -17,7 +17,7 @@ from pipeline import params
 from pipeline.cli.main import main as run_command
 from pipeline.inference import frame_maker
 from pipeline.inference.generator import open_maker, save_generator
-from pipeline.preprocessing.conditions.tensors import maps_as_tensors
+from pipeline.maps.conditions.tensors import maps_as_tensors
 from pipeline.runtime import tuning
 from pipeline.runtime.tuning import Tuning, TuningChoice, WorkResult
 from pipeline.training.networks import generator_arguments

@@ -16,15 +16,15 @@ import torchvision
 from benchmarks.measure import PARAMS
 from pipeline import params, paths
 from pipeline.io import palettes, video
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.labels import LabelCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.pose import PoseCondition
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.labels import LabelCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.pose import PoseCondition
 from pipeline.project import add_dataset
 from pipeline.project.choices import Choices
 from pipeline.tasks import Task

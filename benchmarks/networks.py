@@ -19,9 +19,9 @@ from pipeline.io import arrays, palettes
 from pipeline.io.recording import read_video
 from pipeline.params.file import load_or_released
 from pipeline.preprocessing import backends, instances
-from pipeline.preprocessing.clips.fit import fit_picture
 from pipeline.preprocessing.known_answers import verdicts
 from pipeline.preprocessing.known_answers.verdicts import Verdict
+from pipeline.vision.fitting import fit_picture
 
 HEIGHT = 480
 FIRST_FRAME = 40

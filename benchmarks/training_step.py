@@ -31,10 +31,10 @@ from models.losses import (
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.io import palettes
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.labels import LabelCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.labels import LabelCondition
-from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime import determinism
 from pipeline.training import blank_steps, networks
 from pipeline.training.batch import StepInput, flatten_time, generated_frames

@@ -31,8 +31,8 @@ from pipeline.io import arrays, palettes
 from pipeline.io.palettes import colours
 from pipeline.io.split_table import read_index
 from pipeline.io.video import Video
-from pipeline.preprocessing import pose_map
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.keypoints import pose_map
 from pipeline.vision import visualize
 from pipeline.vision.boxes import Box
 

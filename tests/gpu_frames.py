@@ -24,10 +24,10 @@ from pipeline.inference.loading import open_networks
 from pipeline.inference.segments import InferenceState, MapStream, WorkFolder
 from pipeline.io import video
 from pipeline.io.recording import read_video
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.preprocessing import Preprocessing
 from pipeline.preprocessing.backends.edges import canny
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime import tuning
 from pipeline.runtime.tuning import Tuning, TuningChoice
 from tests import fake_gpu, fake_graphs

@@ -23,10 +23,10 @@ from pipeline.inference.frame_maker import FrameMaker
 from pipeline.inference.generate import generate
 from pipeline.inference.references import GUIDANCE
 from pipeline.io import palettes
+from pipeline.maps.conditions.reference import without_reference
 from pipeline.params.preprocessing import HUB_EFFICIENTNET
 from pipeline.preprocessing.backends.optical_flow import ptlflow
 from pipeline.preprocessing.backends.pose import detr_mediapipe
-from pipeline.preprocessing.conditions.reference import without_reference
 from pipeline.preprocessing.segmenter import gradient_training, outlines
 from pipeline.preprocessing.segmenter.network import FineSegmenter, Segmenter
 from pipeline.training import networks, setup

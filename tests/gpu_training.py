@@ -18,7 +18,7 @@ import torch
 
 from pipeline import params
 from pipeline.context import TrainingContext
-from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.training import blank_steps, monitor, networks, train
 from pipeline.training.devices import Devices
 from pipeline.training.diagnostics import MEASURE_EVERY

@@ -31,8 +31,8 @@ from pipeline.inference import provenance, synthesize
 from pipeline.io import arrays, captions, manifest
 from pipeline.io.images.pixels import decode_jpeg
 from pipeline.io.store import Store
+from pipeline.maps.conditions import extra
 from pipeline.params.file import Params, load
-from pipeline.preprocessing.conditions import extra
 from pipeline.runtime import user_code
 from tests.conftest import change_params
 from tests.support.stored_projects import (

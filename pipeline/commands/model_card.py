@@ -26,11 +26,11 @@ from pipeline.io import arrays, manifest
 from pipeline.io.exclusions import included_names
 from pipeline.io.images.pixels import fitting_size, resized
 from pipeline.io.split_table import read_index
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.landmarks import Landmarks
+from pipeline.maps.conditions.maps import Maps
 from pipeline.params import file as params_file
 from pipeline.params.metrics import METRICS
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.landmarks import Landmarks
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.training import collapse
 from pipeline.vision import visualize
 

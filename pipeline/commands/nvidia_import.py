@@ -17,11 +17,11 @@ from pipeline.inference.generator import save_generator
 from pipeline.inference.initial_weights import with_more_channels
 from pipeline.io import outputs, palettes
 from pipeline.io.torch_files import read_weights
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.labels import LabelCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.pose import PoseCondition
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.labels import LabelCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.pose import PoseCondition
 
 POSES = PoseCondition(layers=2)
 """The published networks see a surface and keypoints, but no positions."""

@@ -19,10 +19,10 @@ from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays, outputs, video
 from pipeline.io.video.destination import require_writable
 from pipeline.io.video.writing import FORMATS, write_video
+from pipeline.maps.conditions.tensors import tensor_to_frames
 from pipeline.params.file import load
 from pipeline.preprocessing.clips.clip_writer import fit_to_clip
 from pipeline.preprocessing.clips.sources import SourceFrame
-from pipeline.preprocessing.conditions.tensors import tensor_to_frames
 
 
 @outputs.clean_up_on_signals()

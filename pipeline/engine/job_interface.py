@@ -13,10 +13,10 @@ from pipeline.engine.declaration import ALL_MAPS, MAPS, Need, Stage
 from pipeline.io import manifest
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
+from pipeline.maps.conditions.maps import Maps
 from pipeline.params.file import Params
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import SourceSequence
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.hashing import key_of
 
 Inputs = dict[str, Any]

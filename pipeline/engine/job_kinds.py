@@ -16,9 +16,9 @@ from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError, did_you_mean
 from pipeline.io import captions, manifest
 from pipeline.io.manifest import WHOLE, Row
+from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.given_maps import GivenMap
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.runtime.hashing import key_of
 
 

@@ -11,8 +11,8 @@ from pipeline.errors import as_input_error
 from pipeline.evaluation.real_clips import Comparison, Scores
 from pipeline.io.images.pixels import Picture
 from pipeline.io.torch_files import read_weights
+from pipeline.maps.conditions.tensors import frames_to_tensor
 from pipeline.params.metrics import BY_KEY
-from pipeline.preprocessing.conditions.tensors import frames_to_tensor
 from pipeline.weights import load_once, path_of
 
 AS_WANG_ET_AL = {"gaussian_weights": True, "sigma": 1.5, "use_sample_covariance": False}

@@ -12,7 +12,7 @@ from jaxtyping import Float, Float32, Integer, UInt8, UInt16
 from torch import Tensor
 
 from models.feature_encoder import FEATURES
-from pipeline.preprocessing.conditions.appearance_ids import appearance_classes, appearance_ids
+from pipeline.maps.conditions.appearance_ids import appearance_classes, appearance_ids
 
 VARIANTS = 8
 """In a table of `appearance_tables`, the objects of a class have this many different appearances, chosen by

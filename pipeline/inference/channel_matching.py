@@ -8,7 +8,7 @@ from jaxtyping import Float
 from torch import Tensor
 
 from pipeline.errors import format_names
-from pipeline.preprocessing.conditions.maps import ChannelName
+from pipeline.maps.conditions.maps import ChannelName
 
 MAP_ENCODERS = (".maps_encoder.", ".foreground.encoder.")
 """The parts of each scale whose first layer sees the maps."""

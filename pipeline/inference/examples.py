@@ -13,11 +13,11 @@ from pipeline import paths, sample_world
 from pipeline.errors import as_input_error
 from pipeline.io import arrays
 from pipeline.io.exclusions import included_names
+from pipeline.maps.conditions import objects
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.maps import MapKind, Maps
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions import objects
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.maps import MapKind, Maps
 
 CITY = 2
 """The city of the sample world on which the included model was trained."""
@@ -44,7 +44,7 @@ class ExampleMaps:
     """A real frame of the training."""
     frames_per_second: float = 15.0
     objects: dict[str, np.ndarray] = field(default_factory=dict)
-    """Maps with one object in each frame, which somebody can add: see preprocessing/conditions/objects.py."""
+    """Maps with one object in each frame, which somebody can add: see maps/conditions/objects.py."""
 
     @property
     def size(self) -> tuple[int, int]:

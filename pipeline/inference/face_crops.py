@@ -11,9 +11,9 @@ import numpy as np
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import checked_frames
+from pipeline.maps.conditions.preprocessing import FaceCrop
 from pipeline.preprocessing.clips import scene_cuts
 from pipeline.preprocessing.clips.sources.faceforensics import crop_boxes
-from pipeline.preprocessing.conditions.preprocessing import FaceCrop
 from pipeline.runtime.progress import notice, track_frames
 from pipeline.vision import face_tracking, tracking
 from pipeline.vision.boxes import Box

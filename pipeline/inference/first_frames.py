@@ -10,7 +10,7 @@ from jaxtyping import UInt8
 from pipeline.inference.generate import FrameMaps, require_large_enough
 from pipeline.inference.generator import TrainedImageGenerator
 from pipeline.inference.step import forward_input
-from pipeline.preprocessing.conditions.tensors import maps_as_tensors, tensor_to_frames
+from pipeline.maps.conditions.tensors import maps_as_tensors, tensor_to_frames
 
 FirstFrames = Callable[[list[FrameMaps]], UInt8[np.ndarray, "t h w 3"]]
 """Takes the first maps of a shot, and returns a frame for each."""

@@ -29,15 +29,15 @@ from pipeline.errors import InputError, as_input_error, did_you_mean
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images import read_size
 from pipeline.io.video import Video
+from pipeline.maps.conditions.condition import TrainingStatistics
+from pipeline.maps.conditions.maps import MapKind, Maps
+from pipeline.maps.conditions.preprocessing import CHANGED, FaceCrop, Preprocessing
 from pipeline.params.file import load
 from pipeline.params.model_types import Application, ModelType, application_of
 from pipeline.params.sources import cuts_out, has_real_person
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import VIDEOS, find_sequences
-from pipeline.preprocessing.conditions.condition import TrainingStatistics
-from pipeline.preprocessing.conditions.maps import MapKind, Maps
-from pipeline.preprocessing.conditions.preprocessing import CHANGED, FaceCrop, Preprocessing
 from pipeline.preprocessing.segmenter import lines
 from pipeline.preprocessing.segmenter.metadata import read_palette
 from pipeline.runtime.progress import notice

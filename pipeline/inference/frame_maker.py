@@ -17,8 +17,8 @@ from models.generator import MotionBranch
 from models.video_generator import State
 from pipeline.errors import one_line
 from pipeline.inference.step import Given, Window, advance
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.params.file import load_or_released
-from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime import tuning
 from pipeline.runtime.cuda_graphs import Graphs, map_tensors
 from pipeline.runtime.progress import notice, slow_work

@@ -17,14 +17,14 @@ from pipeline.inference.appearances import Appearances
 from pipeline.inference.frame_maker import FrameMaker, Pace
 from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.inference.step import Given, Window, forward_input, next_window
-from pipeline.params.extra_maps import INPUT
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.preprocessing.conditions.tensors import (
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.conditions.tensors import (
     foreground_from_maps,
     frames_to_tensor,
     maps_as_tensors,
 )
+from pipeline.params.extra_maps import INPUT
 from pipeline.runtime.cuda_graphs import download_later, map_tensors
 from pipeline.runtime.prefetch import read_ahead
 

@@ -25,8 +25,8 @@ from pipeline.inference import provenance
 from pipeline.inference.custom_loading import load_custom
 from pipeline.inference.frame_maker import FrameMaker
 from pipeline.io import outputs
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.params.generator_kinds import CUSTOM
-from pipeline.preprocessing.conditions.maps import MapKind
 
 CLASSES: dict[str, type[FrameGenerator]] = {
     cls.__name__: cls for cls in (VideoGenerator, FrameByFrame, ReferenceGenerator, *BASELINES)

@@ -15,8 +15,8 @@ from pipeline.io.annotations.street_palettes import RENDERED, named_palette
 from pipeline.io.palettes import VOID, Palette
 from pipeline.io.palettes.class_names import canonical, closest_class
 from pipeline.io.palettes.palette import UnknownId
-from pipeline.preprocessing import instance_masks
-from pipeline.preprocessing.instance_tracking import InstanceTracker
+from pipeline.maps import regions
+from pipeline.maps.instance_tracking import InstanceTracker
 from pipeline.runtime.progress import notice
 
 FORGETTING_FRAMES = 120
@@ -66,7 +66,7 @@ class RegionTracker:
         self._tracker, self._num_frames = InstanceTracker() if tracks else None, 0
 
     def instances(self, label: np.ndarray) -> np.ndarray:
-        objects = instance_masks.components(label, self._things, self._min_pixels)
+        objects = regions.components(label, self._things, self._min_pixels)
         if not self._tracker:
             return objects.instance
         if self._num_frames % FORGETTING_FRAMES == 0:

@@ -18,7 +18,7 @@ from models.video_generator import VideoGenerator
 from pipeline.errors import InputError, as_input_error
 from pipeline.inference import channel_matching
 from pipeline.inference.generator import read_description, read_kind
-from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.runtime.progress import notice
 
 StateDict = dict[str, Tensor]

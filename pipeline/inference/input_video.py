@@ -13,12 +13,12 @@ from pipeline.inference.shot_guide import MappedFrame
 from pipeline.inference.video_maps import mark_cuts
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import FrameFolder, Recording
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.preprocessing import Preprocessing
 from pipeline.preprocessing.clips import transitions
-from pipeline.preprocessing.clips.fit import fit_smoothly, notice_crop
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values, as_map, clip_stuck_pixels
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime.progress import notice
+from pipeline.vision.fitting import fit_smoothly, notice_crop
 
 
 def open_input(

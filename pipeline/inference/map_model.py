@@ -47,13 +47,13 @@ from pipeline.io.file_order import sort_by_number, sort_folders
 from pipeline.io.images.files import filter_images, group_by_folder
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.encoding import encoding
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.conditions.preprocessing import Preprocessing
 from pipeline.params.metrics import WARPED_REFERENCE
 from pipeline.preprocessing.clips.given_maps.array_files import FLOAT_IMAGES
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.preprocessing.clips.scene_cuts import shot_ranges
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime import allocator
 from pipeline.runtime.prefetch import background_writer
 from pipeline.runtime.progress import notice, track_frames

@@ -19,9 +19,9 @@ from pipeline.inference.folder import ModelFolder
 from pipeline.inference.references import GivenReference, References, by_frame
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import Recording, read_video
+from pipeline.maps.conditions.maps import MapKind, Maps
 from pipeline.params.file import load_or_released
 from pipeline.params.model_types import ModelType, require_ability
-from pipeline.preprocessing.conditions.maps import MapKind, Maps
 
 if TYPE_CHECKING:
     from pipeline.inference.generator import TrainedGenerator

@@ -11,15 +11,15 @@ from pipeline.inference import video_maps
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.keypoints import EYES, MIDDLE_OF_HIPS, SHOULDERS
+from pipeline.maps.conditions.condition import Condition
+from pipeline.maps.conditions.preprocessing import Preprocessing
 from pipeline.preprocessing import pose_tracking
-from pipeline.preprocessing.clips.fit import fit_picture
 from pipeline.preprocessing.clips.sources.faceforensics import crop_boxes
-from pipeline.preprocessing.conditions.condition import Condition
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.preprocessing.keypoint_warp import hands, keypoints, tracks
 from pipeline.preprocessing.keypoint_warp.geometry import Points
 from pipeline.runtime.progress import notice, transient_bars
 from pipeline.vision import face_tracking
+from pipeline.vision.fitting import fit_picture
 
 MAX_UPSCALING = 2.5
 """A smaller photograph gets a warning."""

@@ -17,8 +17,8 @@ from pipeline.inference.segments import InferenceState, MapStream, WorkFolder, r
 from pipeline.inference.shot_guide import MappedFrame
 from pipeline.inference.video_maps import ScaledVideo
 from pipeline.io.images.pixels import Picture
+from pipeline.maps.conditions.maps import Maps
 from pipeline.preprocessing.clips.scene_cuts import shot_ranges
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.keypoint_warp import tracks
 from pipeline.preprocessing.keypoint_warp.retargeting import retargeted
 from pipeline.runtime.progress import notice

@@ -13,12 +13,12 @@ from pipeline.io import folders, images
 from pipeline.io.file_order import likeliest_numbers
 from pipeline.io.images.files import filter_images, notice_other_photos
 from pipeline.io.images.pixels import Picture
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.reference import NEUTRAL
 from pipeline.params.clips import has_similar_shape
-from pipeline.preprocessing.clips.fit import fit_picture
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.reference import NEUTRAL
 from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.progress import notice
+from pipeline.vision.fitting import fit_picture
 
 PREFIX = "reference/"
 """Among the maps of a frame, the keys of the reference begin with this. No map can have such a name."""

@@ -24,10 +24,11 @@ from pipeline.inference.shot_guide import MappedFrame
 from pipeline.inference.video_maps import ScaledVideo, find_maps, read_cuts, write_frames
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
-from pipeline.preprocessing import eyes, pose_tracking
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.conditions.preprocessing import Preprocessing
+from pipeline.maps.keypoints import eyes
+from pipeline.preprocessing import pose_tracking
 from pipeline.preprocessing.clips.scene_cuts import shot_ranges
-from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime.progress import Bar, transient_bars
 from pipeline.vision.frame_gaps import has_all_points
 

@@ -22,10 +22,10 @@ from pipeline.inference.generate import FrameMaps, ShotState, require_suitable, 
 from pipeline.inference.generator import TrainedGenerator
 from pipeline.inference.shot_guide import ActiveReference, MappedFrame, ShotGuide
 from pipeline.io import arrays, torch_files
-from pipeline.preprocessing.backends.instances import DetectedObject
-from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.preprocessing.conditions.reference import MapTracker
-from pipeline.preprocessing.instance_tracking import InstanceTracker, LostObject
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.conditions.reference import MapTracker
+from pipeline.maps.instance_tracking import InstanceTracker, LostObject
+from pipeline.maps.regions import DetectedObject
 from pipeline.preprocessing.pose_tracking import DetectedPerson, Detections
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.progress import notice

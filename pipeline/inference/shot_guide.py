@@ -10,10 +10,9 @@ import numpy as np
 
 from pipeline.inference.references import GUIDANCE, References, blank_unwarped, unwarped
 from pipeline.io.images.pixels import Picture
-from pipeline.preprocessing.backends.edges import canny
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.reference import (
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.reference import (
     MapMotion,
     MapTracker,
     Outline,
@@ -22,6 +21,7 @@ from pipeline.preprocessing.conditions.reference import (
     outline,
     without_reference,
 )
+from pipeline.preprocessing.backends.edges import canny
 
 MappedFrame = tuple[dict[str, Any], bool]
 """The maps of a frame, and whether it follows a cut."""

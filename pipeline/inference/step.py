@@ -16,8 +16,8 @@ from models.refiner import RefinedGenerator, Refiner, TwoScaleMaps
 from models.video_generator import State
 from pipeline.inference.appearances import from_table
 from pipeline.inference.references import GUIDANCE, PREFIX, UNWARPED, UNWARPED_MAPS
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.tensors import coarse_input, foreground_from_maps, network_input
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.tensors import coarse_input, foreground_from_maps, network_input
 
 Window = dict[str, Tensor]
 """The maps of successive frames by name, as the stages store them."""

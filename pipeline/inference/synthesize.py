@@ -8,8 +8,8 @@ from pipeline.errors import InputError
 from pipeline.inference.loading import open_networks
 from pipeline.inference.model import StoredClip
 from pipeline.inference.provenance import edited_since_training, tracked_code
+from pipeline.maps.conditions.maps import Maps
 from pipeline.params.model_types import ModelType
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.weights import load_once
 
 

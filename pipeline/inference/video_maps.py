@@ -19,14 +19,14 @@ from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import DEFAULT_RATE, Recording
 from pipeline.io.video import Video
 from pipeline.io.video.writing import checked_frames
+from pipeline.maps.conditions.maps import MapKind, Maps
+from pipeline.maps.conditions.preprocessing import CHANGED, Preprocessing
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import scene_cuts, transitions, trimming
 from pipeline.preprocessing.clips.changes import LONGEST
-from pipeline.preprocessing.clips.fit import covering_size, fit_picture, notice_crop
-from pipeline.preprocessing.conditions.maps import MapKind, Maps
-from pipeline.preprocessing.conditions.preprocessing import CHANGED, Preprocessing
 from pipeline.runtime.progress import notice, track_frames
 from pipeline.vision.boxes import Box
+from pipeline.vision.fitting import covering_size, fit_picture, notice_crop
 
 Remember = Callable[[str, Callable[[], Any]], Any]
 """Takes a name and a function. Returns the function's result, which an interrupted run may have saved."""

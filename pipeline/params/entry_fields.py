@@ -141,7 +141,7 @@ SHARED_SECTIONS = tuple(name for name in SECTIONS if name not in OPTIONAL_SECTIO
 """The sections that have defaults at the top of params.yaml."""
 
 MAPS = tuple(name for name, section in SECTIONS.items() if issubclass(section, preprocessing.Map))
-"""The maps that have a section and a stage of their own. pipeline/preprocessing/conditions/ says how each is used."""
+"""The maps that have a section and a stage of their own. pipeline/maps/conditions/ says how each is used."""
 
 
 def section_name(cls: type[Section]) -> str:

@@ -13,7 +13,8 @@ import numpy as np
 from pipeline import params
 from pipeline.context import StageContext
 from pipeline.io import arrays
-from pipeline.preprocessing import backends, eyes, face_sketch
+from pipeline.maps.keypoints import eyes, face_sketch
+from pipeline.preprocessing import backends
 from pipeline.preprocessing.backends.edges import Draw, LandmarkDetector
 from pipeline.preprocessing.clips import scene_cuts
 from pipeline.runtime.prefetch import background_writer, read_ahead

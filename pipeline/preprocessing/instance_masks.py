@@ -23,7 +23,7 @@ from jaxtyping import Bool, UInt8, UInt16
 
 from pipeline.io.palettes import VOID, Palette
 from pipeline.io.palettes.class_names import allowed_labels
-from pipeline.preprocessing.backends.instances import DetectedObject, Objects
+from pipeline.maps.regions import DetectedObject, Objects, components
 
 
 @dataclass(frozen=True)
@@ -83,23 +83,3 @@ def _grow(
         may_take[number, labels] = True
     added = (instance == 0) & (distance <= margin) & may_take[object_of[nearest], label]
     instance[added] = object_of[nearest[added]]
-
-
-def components(label: UInt8[np.ndarray, "h w"], classes: list[int], min_pixels: int) -> Objects:
-    """Returns an object for each connected region of one of these classes (label ids) with at least `min_pixels`."""
-    instance = np.zeros(label.shape, np.uint16)
-    things: dict[int, DetectedObject] = {}
-    for class_ in classes:
-        mask = (label == class_).view(np.uint8)
-        left, top, width, height = cv2.boundingRect(mask)
-        if not width:
-            continue
-        # OpenCV numbers regions by blocks of 2x2 pixels
-        box = np.s_[top - top % 2 : top + height, left - left % 2 : left + width]
-        count, regions, statistics, _ = cv2.connectedComponentsWithStats(mask[box], connectivity=8)
-        large = [n for n in range(1, count) if statistics[n, cv2.CC_STAT_AREA] >= min_pixels]
-        numbers = np.zeros(count, np.uint16)
-        numbers[large] = np.arange(len(large)) + len(things) + 1
-        instance[box] += numbers.take(regions)  # classes do not overlap
-        things |= {int(numbers[n]): DetectedObject(class_, 1.0) for n in large}
-    return Objects(instance, things)

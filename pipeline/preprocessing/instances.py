@@ -8,10 +8,10 @@ from pathlib import Path
 from pipeline import params
 from pipeline.context import StageContext
 from pipeline.io import arrays, palettes, stored_flow
+from pipeline.maps.instance_tracking import InstanceTracker
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.backends import _source_maps
 from pipeline.preprocessing.backends.instances import Find
-from pipeline.preprocessing.instance_tracking import InstanceTracker
 from pipeline.runtime.prefetch import background_writer, read_ahead
 from pipeline.runtime.progress import track_frames
 

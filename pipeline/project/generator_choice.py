@@ -15,8 +15,8 @@ from pipeline.engine.checks import custom_networks
 from pipeline.engine.checks.expected_maps import expected_kind
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.project.recipes import Sections, Tag
 from pipeline.runtime import user_code
 from pipeline.runtime.progress import notice

@@ -13,7 +13,6 @@ from pipeline import applications, params
 from pipeline.errors import BadFootage, InputError
 from pipeline.params.sources import cuts_out, has_stills, is_sampled
 from pipeline.preprocessing.clips import repeats, scene_cuts
-from pipeline.preprocessing.clips.fit import cropped_share
 from pipeline.preprocessing.clips.planning import Planned, plan_clips, why_no_room
 from pipeline.preprocessing.clips.sources import Footage
 from pipeline.project import clip_settings, default_filters, machine, new_dataset, resolution, storage, summary
@@ -24,6 +23,7 @@ from pipeline.project.raw_data import footage_sample, sequence_table
 from pipeline.project.recipes import Sections
 from pipeline.runtime.progress import notice, track
 from pipeline.tasks import Task
+from pipeline.vision.fitting import cropped_share
 
 GREY_LEVELS = 4
 """In compressed grey footage, the channels of a pixel differ by at most this."""

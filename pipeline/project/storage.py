@@ -8,7 +8,6 @@ from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import arrays, images, video
 from pipeline.preprocessing.clips import raw_files
-from pipeline.preprocessing.clips.fit import fit_picture
 from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import Footage, SourceSequence
 from pipeline.project.choices import Choices
@@ -16,6 +15,7 @@ from pipeline.project.estimates import RGB_BYTES
 from pipeline.project.recipes import Sections
 from pipeline.runtime.progress import as_bytes
 from pipeline.tasks import Task
+from pipeline.vision.fitting import fit_picture
 
 MANY_BYTES = 10**9
 """If the lossless frames of videos would take more, their training clips are stored as video."""

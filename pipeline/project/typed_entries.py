@@ -10,12 +10,12 @@ from pipeline.errors import InputError, format_names
 from pipeline.params.file import load
 from pipeline.params.sources import cuts_out
 from pipeline.preprocessing.clips import raw_files
-from pipeline.preprocessing.clips.fit import SAME_ASPECT, cropped_share
 from pipeline.preprocessing.clips.sources import find_sequences, paired
 from pipeline.project import copied_entry, create, edit_params, resolution, stage_files
 from pipeline.project.raw_data import footage_sizes, sequence_table
 from pipeline.project.raw_data.held_out_groups import GroupChoice
 from pipeline.runtime import log
+from pipeline.vision.fitting import SAME_ASPECT, cropped_share
 
 
 def register(dataset: str) -> None:

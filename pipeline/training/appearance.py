@@ -15,9 +15,9 @@ from jaxtyping import Float, Integer
 from models.feature_encoder import FeatureEncoder
 from pipeline.inference.generator import TrainedGenerator, update_description
 from pipeline.io import arrays
-from pipeline.preprocessing.conditions.appearance_ids import appearance_classes, appearance_ids
-from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.preprocessing.conditions.tensors import frames_to_tensor
+from pipeline.maps.conditions.appearance_ids import appearance_classes, appearance_ids
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.conditions.tensors import frames_to_tensor
 from pipeline.runtime.progress import slow_work, track
 
 FRAMES = 4

@@ -11,8 +11,8 @@ from jaxtyping import Bool, UInt8
 
 from pipeline import params
 from pipeline.io.keypoints import PARTS
-from pipeline.preprocessing.conditions.transform import Transform
-from pipeline.preprocessing.pose_map import LIMBS, DroppedBodyParts
+from pipeline.maps.conditions.transform import Transform
+from pipeline.maps.keypoints.pose_map import LIMBS, DroppedBodyParts
 
 GAINS = 0.7, 1.1
 INVERTED = 0.15

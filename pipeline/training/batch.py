@@ -17,8 +17,8 @@ from pipeline import params
 from pipeline.inference.references import GUIDANCE, UNWARPED
 from pipeline.inference.step import unwarped_input
 from pipeline.io.arrays import CONFIDENT
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.tensors import foreground_from_maps, network_input, window_input
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.tensors import foreground_from_maps, network_input, window_input
 from pipeline.runtime.prefetch import map_in_threads
 from pipeline.runtime.torchrun import share_of_cores
 from pipeline.training.devices import Devices

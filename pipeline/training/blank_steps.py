@@ -13,9 +13,9 @@ from models.reference_generator import GUIDANCE_CHANNELS
 from models.video_generator import Generated, VideoGenerator
 from pipeline import params
 from pipeline.inference.references import GUIDANCE
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.tensors import maps_as_tensors
 from pipeline.params.phases import RefinerPhase
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.tensors import maps_as_tensors
 from pipeline.training import setup
 from pipeline.training.batch import Batch, CarriedState, StepInput, carry_over
 from pipeline.training.devices import Devices

@@ -9,7 +9,7 @@ import torch
 
 from pipeline import params
 from pipeline.errors import InputError, as_input_error, format_names
-from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.training.blank_steps import LateSteps
 from pipeline.training.discriminators import CUSTOM
 from pipeline.training.generator_check import BATCH_SIZE, light_settings

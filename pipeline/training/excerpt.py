@@ -12,10 +12,10 @@ from torch import Tensor
 from models.discriminator import temporal_groups
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Region
-from pipeline.preprocessing.conditions.condition import Condition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.transform import Frames, Transform
-from pipeline.preprocessing.pose_map import NOTHING, DroppedBodyParts
+from pipeline.maps.conditions.condition import Condition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.transform import Frames, Transform
+from pipeline.maps.keypoints.pose_map import NOTHING, DroppedBodyParts
 from pipeline.training.added_objects import AddedObject, paste_objects
 from pipeline.training.augmentation import (
     Recolouring,

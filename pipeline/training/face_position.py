@@ -7,7 +7,7 @@ from jaxtyping import Float
 
 from pipeline.io import arrays
 from pipeline.io.keypoints import EARS, EYES, FACE, HEAD_PARTS, NOSE
-from pipeline.preprocessing.pose_map import LEAST_FACE_SCORE, LEAST_SCORE
+from pipeline.maps.keypoints.pose_map import LEAST_FACE_SCORE, LEAST_SCORE
 
 
 def face_positions(pose: arrays.ArrayFile, frames: Sequence[int]) -> Float[np.ndarray, "t 2"]:

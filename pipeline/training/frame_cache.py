@@ -11,7 +11,7 @@ from threading import Lock
 import numpy as np
 
 from pipeline.io import arrays
-from pipeline.preprocessing.conditions.transform import Frames
+from pipeline.maps.conditions.transform import Frames
 from pipeline.runtime import resources, torchrun
 from pipeline.runtime.progress import heartbeat
 

@@ -19,9 +19,9 @@ from pipeline.errors import InputError, as_input_error, format_names
 from pipeline.inference.generate import generate
 from pipeline.inference.generator import TrainedGenerator
 from pipeline.inference.references import GUIDANCE
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.reference import without_reference
-from pipeline.preprocessing.conditions.tensors import maps_as_tensors
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.reference import without_reference
+from pipeline.maps.conditions.tensors import maps_as_tensors
 from pipeline.runtime import user_code
 from pipeline.runtime.progress import track
 from pipeline.training import loop, setup

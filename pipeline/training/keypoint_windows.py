@@ -17,9 +17,9 @@ from pipeline.inference.references import GUIDANCE
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, round_to_uint8
 from pipeline.io.keypoints import FACE
-from pipeline.preprocessing import eyes
-from pipeline.preprocessing.conditions.reference import NEUTRAL, Guidance
-from pipeline.preprocessing.conditions.transform import Transform
+from pipeline.maps.conditions.reference import NEUTRAL, Guidance
+from pipeline.maps.conditions.transform import Transform
+from pipeline.maps.keypoints import eyes
 from pipeline.preprocessing.keypoint_warp import tracks
 from pipeline.preprocessing.keypoint_warp.geometry import Points, as_xy
 from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HANDS, TRUNK

@@ -14,7 +14,7 @@ from torch.nn.modules.module import register_module_forward_pre_hook
 
 from pipeline import params
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory, with_unit
-from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.runtime import gpu_checks
 from pipeline.runtime.progress import slow_work, track
 from pipeline.runtime.user_code import OwnCodeFailed

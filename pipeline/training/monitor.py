@@ -22,9 +22,9 @@ from pipeline import params, paths
 from pipeline.inference.provenance import flat_settings
 from pipeline.io import outputs
 from pipeline.io.training_status import StatusWriter
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.params.phases import RefinerPhase
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.tensors import maps_to_picture, tensor_to_frames
 from pipeline.runtime import log, progress
 from pipeline.runtime.machine_variables import setting_name
 from pipeline.training import diagnostics

@@ -18,10 +18,10 @@ from pipeline.inference.custom_generator import CustomGenerator
 from pipeline.inference.generator import CLASSES, save_generator
 from pipeline.inference.initial_weights import load_generator_weights, load_refiner_weights
 from pipeline.io.torch_files import load_weights
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.params.generator_kinds import BUILT_IN
 from pipeline.params.training import TORCHVISION_MOBILENET
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime import user_code
 from pipeline.training.discriminators import FACE, IMAGE, VIDEO, FrameAdversary, MotionAdversary, PatchAdversary
 from pipeline.training.training_state import read_training_state

@@ -16,7 +16,7 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.inference.generator import save_generator
 from pipeline.io.split_table import read_index
-from pipeline.preprocessing.conditions.maps import MapKind, Maps
+from pipeline.maps.conditions.maps import MapKind, Maps
 from pipeline.runtime.progress import slow_work
 from pipeline.training import diagnostics, networks, setup
 from pipeline.training.batch import Batch, batches, sequence_starts

@@ -22,12 +22,12 @@ from pipeline.inference.frame_maker import FrameMaker
 from pipeline.inference.generate import generate
 from pipeline.inference.references import GUIDANCE
 from pipeline.io import arrays, outputs
-from pipeline.preprocessing.conditions.condition import Condition
-from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.preprocessing.conditions.tensors import (
+from pipeline.maps.conditions.condition import Condition
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.conditions.tensors import (
     coarse_input,
 )
-from pipeline.preprocessing.conditions.transform import Frames, Transform
+from pipeline.maps.conditions.transform import Frames, Transform
 from pipeline.runtime.progress import track
 from pipeline.training.augmentation import random_transform
 from pipeline.training.excerpt import Excerpt

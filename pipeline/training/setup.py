@@ -12,7 +12,7 @@ from models.image_generator import FrameByFrame
 from models.video_generator import VideoGenerator
 from pipeline import params
 from pipeline.errors import InputError
-from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.runtime.tuning import Tuning
 from pipeline.training import networks, own_losses
 from pipeline.training.custom_discriminator import CustomAdversary

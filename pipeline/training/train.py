@@ -20,7 +20,7 @@ from pipeline import params, paths
 from pipeline.context import TrainingContext
 from pipeline.errors import InputError, exceeds_cuda_index, is_out_of_memory, one_line
 from pipeline.inference.generator import update_description
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
 from pipeline.runtime import gpu_checks, log
 from pipeline.runtime.progress import notice, slow_work
 from pipeline.runtime.stop_signals import delayed_signals

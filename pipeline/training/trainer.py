@@ -18,7 +18,7 @@ from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError, one_line
 from pipeline.inference.custom_modules import evaluating
-from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.runtime import log
 from pipeline.runtime.cuda_graphs import Graphs
 from pipeline.runtime.tuning import PLAIN, Tuning

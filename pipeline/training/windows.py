@@ -20,14 +20,14 @@ from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.inference.references import GUIDANCE, blank_unwarped, unwarped
 from pipeline.io import arrays
-from pipeline.preprocessing import eyes
-from pipeline.preprocessing.conditions import objects, reference
-from pipeline.preprocessing.conditions.appearance_ids import appearance_ids
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.preprocessing.conditions.tensors import maps_as_tensors
-from pipeline.preprocessing.conditions.transform import Transform
+from pipeline.maps.conditions import objects, reference
+from pipeline.maps.conditions.appearance_ids import appearance_ids
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.conditions.tensors import maps_as_tensors
+from pipeline.maps.conditions.transform import Transform
+from pipeline.maps.keypoints import eyes
 from pipeline.training.added_objects import CutOut, crop_objects, random_objects
 from pipeline.training.augmentation import (
     random_dropped_parts,

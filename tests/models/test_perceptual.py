@@ -9,7 +9,7 @@ from torchvision.transforms.v2.functional import normalize
 
 from models.perceptual import IMAGENET_DEVIATION, IMAGENET_MEAN, MOBILENET_V2_LAYERS, VGG19_LAYERS, mobilenet_v2, vgg19
 from pipeline import sample_world
-from pipeline.preprocessing.conditions.tensors import frames_to_tensor
+from pipeline.maps.conditions.tensors import frames_to_tensor
 from pipeline.weights.networks import imagenet
 
 

@@ -6,9 +6,9 @@ import torch
 from models.refiner import RefinedGenerator, Refiner, downscale, upscale
 from models.video_generator import State, VideoGenerator
 from pipeline.inference.step import step
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.pose import PoseCondition
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.pose import PoseCondition
 from pipeline.training.networks import initial_refiner
 from tests.support.settings import changed
 

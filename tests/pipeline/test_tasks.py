@@ -8,7 +8,7 @@ from ruamel.yaml import YAML
 
 from pipeline import paths
 from pipeline.io import arrays
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
 from pipeline.project import recipes
 from pipeline.tasks import TASKS, Task
 from tests.support.new_project import empty_project  # noqa: F401

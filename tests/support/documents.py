@@ -7,9 +7,9 @@ import numpy as np
 
 from pipeline import params
 from pipeline.io import video
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.preprocessing import Preprocessing
 from tests.conftest import REPOSITORY
 from tests.support.untrained import save_untrained
 

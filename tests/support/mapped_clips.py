@@ -13,10 +13,10 @@ import numpy as np
 
 from pipeline import params
 from pipeline.io import arrays, manifest, palettes
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.conditions.tensors import maps_as_tensors, network_input
 from pipeline.params.file import load
 from pipeline.preprocessing.clips.sources import SourceFrame
-from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.preprocessing.conditions.tensors import maps_as_tensors, network_input
 
 HEIGHT, WIDTH = 32, 48
 PALETTE = palettes.load("camvid")

@@ -6,7 +6,7 @@ import numpy as np
 
 from pipeline.context import StageContext
 from pipeline.io import arrays
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
 from pipeline.preprocessing.dataset import quality
 
 HEIGHT, WIDTH, FRAMES = 40, 60, 8

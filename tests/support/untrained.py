@@ -13,8 +13,8 @@ from pipeline.context import StageContext
 from pipeline.inference import synthesize
 from pipeline.inference.generator import TrainedGenerator, save_generator, update_description
 from pipeline.io import arrays, manifest
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.project import new_dataset
 from tests.conftest import PARAMS_TEXT
 from tests.support.mapped_clips import CAR, MappedClips

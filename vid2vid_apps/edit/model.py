@@ -22,7 +22,7 @@ from pipeline.io.images.pixels import Picture, with_hidden
 from pipeline.io.recording import Recording
 from pipeline.io.store import Store
 from pipeline.io.video.writing import checked_frames
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
+from pipeline.maps.conditions.preprocessing import Preprocessing
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.prefetch import background_writer
 from pipeline.runtime.progress import notice, notice_all, track

@@ -9,8 +9,8 @@ from safetensors.numpy import save_file
 from pipeline import params, paths
 from pipeline.context import TrainingContext
 from pipeline.io import manifest
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.picture import InputVideo
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.picture import InputVideo
 from pipeline.runtime import allocator, log
 
 

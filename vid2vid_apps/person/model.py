@@ -18,10 +18,10 @@ from pipeline.inference.map_model import MapModel
 from pipeline.inference.video_maps import read_cuts
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.conditions.pose import fit_poses
+from pipeline.maps.conditions.preprocessing import Preprocessing
 from pipeline.preprocessing.clips.fit import with_bars
-from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.preprocessing.conditions.pose import fit_poses
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.progress import notice
 from vid2vid_apps.person.bending import compose_frames

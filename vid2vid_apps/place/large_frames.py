@@ -12,9 +12,10 @@ from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.preprocessing.clips.clips import write_clips
-from pipeline.preprocessing.clips.fit import crop_box, fit
+from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.planning import plan_clips
 from pipeline.preprocessing.clips.sources import SourceFrame, SourceSequence, open_sequence
+from pipeline.vision.fitting import crop_box
 
 FILE = "large.zip"
 FEWEST_TEST_FRAMES = 10

@@ -18,7 +18,7 @@ from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import GivenMaps
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
 from vid2vid_apps.place import large_frames
 from vid2vid_apps.place.detail.film import render_film
 from vid2vid_apps.place.detail.guides import SmallPlaceFrame

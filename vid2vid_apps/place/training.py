@@ -18,8 +18,8 @@ from pipeline.inference.generate import FrameMaps, generate, read_frame_maps
 from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays
 from pipeline.io.split_table import read_index
+from pipeline.maps.conditions.maps import Maps
 from pipeline.params.clips import MOST_REFERENCES
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import torchrun
 from pipeline.runtime.progress import track
 from pipeline.training import train

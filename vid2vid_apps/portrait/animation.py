@@ -8,8 +8,8 @@ import torch
 from jaxtyping import Float, Float32
 
 from pipeline.io.images.pixels import Picture, resized, round_to_uint8
-from pipeline.preprocessing import face_shape
-from pipeline.preprocessing.conditions.tensors import frames_to_tensor
+from pipeline.maps.conditions.tensors import frames_to_tensor
+from pipeline.maps.keypoints import face_shape
 from pipeline.runtime.prefetch import read_ahead
 from pipeline.vision.boxes import Box, Slices
 from pipeline.vision.warping import pixel_grid, sample_at

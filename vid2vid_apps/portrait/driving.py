@@ -9,8 +9,8 @@ from collections import Counter
 import numpy as np
 from jaxtyping import Float
 
-from pipeline.preprocessing import face_shape
-from pipeline.preprocessing.face_shape import Points
+from pipeline.maps.keypoints import face_shape
+from pipeline.maps.keypoints.face_shape import Points
 
 Measures = Float[np.ndarray, "*faces 12"]
 ADVICE = (

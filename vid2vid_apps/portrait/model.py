@@ -12,7 +12,7 @@ from pipeline.inference.model import GivenMaps, Model, Options, StoredClip
 from pipeline.inference.segments import report_missing
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
-from pipeline.preprocessing import face_shape
+from pipeline.maps.keypoints import face_shape
 from pipeline.preprocessing.clips import scene_cuts
 from pipeline.runtime.progress import notice, track
 from vid2vid_apps.portrait.animation import Animation

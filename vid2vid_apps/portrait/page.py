@@ -10,9 +10,9 @@ import numpy as np
 from starlette.applications import Starlette
 
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.preprocessing import face_shape
-from pipeline.preprocessing.conditions.condition import TrainingStatistics
-from pipeline.preprocessing.conditions.landmarks import Landmarks
+from pipeline.maps.conditions.condition import TrainingStatistics
+from pipeline.maps.conditions.landmarks import Landmarks
+from pipeline.maps.keypoints import face_shape
 from pipeline.vision import visualize
 from pipeline.web.play.server import Player, application
 from vid2vid_apps.portrait.animation import Animation

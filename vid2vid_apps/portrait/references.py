@@ -15,8 +15,8 @@ from pipeline.errors import as_input_error
 from pipeline.inference.folder import REFERENCES
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resized
-from pipeline.preprocessing import face_shape
-from pipeline.preprocessing.face_shape import ALL_LIPS, BROWS, EYES, STEADY, Points
+from pipeline.maps.keypoints import face_shape
+from pipeline.maps.keypoints.face_shape import ALL_LIPS, BROWS, EYES, STEADY, Points
 from vid2vid_apps.portrait.network import SIDE
 from vid2vid_apps.portrait.training_frames import TrainingFrames
 

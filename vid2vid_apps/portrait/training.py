@@ -9,7 +9,7 @@ from torch.utils.data import default_collate
 from pipeline import paths
 from pipeline.context import TrainingContext
 from pipeline.io.images.pixels import resized
-from pipeline.preprocessing import face_shape
+from pipeline.maps.keypoints import face_shape
 from pipeline.runtime import torchrun
 from pipeline.training import train
 from pipeline.training.windows import Window, Windows, single_frames

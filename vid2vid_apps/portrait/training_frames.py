@@ -12,8 +12,8 @@ from scipy.ndimage import maximum_filter1d
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.preprocessing import face_shape
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.keypoints import face_shape
 from pipeline.runtime.progress import notice, track
 from pipeline.weights.networks.mediapipe import Square, network
 

@@ -6,7 +6,7 @@ import cv2
 import numpy as np
 
 from pipeline.io.images.pixels import Picture, resized
-from pipeline.preprocessing import face_shape
+from pipeline.maps.keypoints import face_shape
 from pipeline.preprocessing.clips.fit import with_bars
 from pipeline.vision import warping
 from vid2vid_apps.portrait.references import PortraitReferences

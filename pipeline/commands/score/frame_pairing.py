@@ -12,7 +12,7 @@ from PIL import Image
 from pipeline.commands.score.scored_files import ScoredVideo, match_names
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
-from pipeline.preprocessing.clips.fit import fit_picture
+from pipeline.vision.fitting import fit_picture
 
 Fit = Literal["crop", "squeeze", "middle", "corner"]
 FITS: dict[Fit, str] = {

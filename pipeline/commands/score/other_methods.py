@@ -24,8 +24,8 @@ from pipeline.evaluation.streamed_clips import frame_reader
 from pipeline.io.images.pixels import Picture
 from pipeline.params.clips import has_similar_shape
 from pipeline.params.metrics import REAL
-from pipeline.preprocessing.clips.fit import SAME_ASPECT
 from pipeline.runtime.progress import notice, track
+from pipeline.vision.fitting import SAME_ASPECT
 
 
 @dataclass(frozen=True)

@@ -15,15 +15,15 @@ from pipeline.io import folders
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import IMAGES
 from pipeline.io.video.files import VIDEOS
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.params.extra_maps import INPUT
-from pipeline.preprocessing.clips.fit import fit_map, fit_smoothly, notice_crop
 from pipeline.preprocessing.clips.given_maps import array_files, finding
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime.progress import notice
 from pipeline.vision.boxes import Box
+from pipeline.vision.fitting import fit_map, fit_smoothly, notice_crop
 
 
 def open_maps(kind: ExtraMapCondition, given: Path, *, is_alone: bool, options: dict[str, Any]) -> MapFiles:

@@ -35,14 +35,14 @@ from pipeline.io.recording import DEFAULT_RATE, Recording, frame_numbers
 from pipeline.io.video import Video
 from pipeline.io.video.encoding import is_own_result
 from pipeline.io.video.writing import FORMATS
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.maps import Maps
 from pipeline.preprocessing.clips import clip_table, scene_cuts, transitions
 from pipeline.preprocessing.clips.changes import LONGEST
-from pipeline.preprocessing.clips.fit import SAME_ASPECT, cropped_share, fit_picture
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.preprocessing.clips.sources import image_files
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime.progress import notice, track_frames
+from pipeline.vision.fitting import SAME_ASPECT, cropped_share, fit_picture
 
 
 def input_files(model: Model, request: Request) -> Iterator[Path]:

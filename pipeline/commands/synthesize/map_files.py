@@ -22,20 +22,21 @@ from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, fi
 from pipeline.io.annotations.label_files import MODES, MOST_OBJECTS, LabelImages
 from pipeline.io.images import read_exact, read_layer, read_size
 from pipeline.io.video import Video
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.maps import MapKind, Maps
 from pipeline.preprocessing import edges, extra_maps
 from pipeline.preprocessing.clips import clip_files
-from pipeline.preprocessing.clips.fit import SAME_ASPECT, cropped_share, fit, fit_picture, notice_crop
+from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, image_files
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.runtime.progress import notice, track
 from pipeline.training.augmentation import borders
 from pipeline.vision.boxes import Box
+from pipeline.vision.fitting import SAME_ASPECT, cropped_share, fit_picture, notice_crop
 
 FIELDS = {
     "labels": "label",

@@ -25,11 +25,11 @@ from pipeline.io.folders import is_hidden
 from pipeline.io.images import read_layer
 from pipeline.io.images.files import IMAGES, filter_images, notice_other_photos
 from pipeline.io.images.pixels import Picture
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.preprocessing.clips.sources import pairing
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.maps import MapKind
 
 IMAGE_FOLDERS = ("images", "labels", "instances", "edges", "densepose")
 ENDINGS = {**dict.fromkeys(IMAGE_FOLDERS, IMAGES), "landmarks": (".txt",), "irises": (".txt",), "openpose": (".json",)}

@@ -17,7 +17,7 @@ from pipeline.io.images.files import IMAGES
 from pipeline.io.palettes import class_lists
 from pipeline.io.video.destination import require_writable
 from pipeline.io.video.writing import FORMATS
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
 from pipeline.runtime import user_code
 from pipeline.runtime.hashing import file_sha256, key_of
 

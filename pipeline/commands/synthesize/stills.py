@@ -9,7 +9,7 @@ from pipeline.errors import InputError
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.segments import WorkFolder
 from pipeline.io import arrays, git_ignore, outputs
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
 from pipeline.runtime.progress import notice, track, transient_bars
 from pipeline.vision import visualize
 

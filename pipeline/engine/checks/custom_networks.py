@@ -10,10 +10,10 @@ from pipeline import params, paths
 from pipeline.engine.checks.expected_maps import expected_kind
 from pipeline.engine.workers.worker_process import Worker
 from pipeline.errors import InputError, is_out_of_memory
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.params import yaml_file
 from pipeline.params.file import Params
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.runtime import determinism, torchrun, user_code
 from pipeline.runtime.progress import notice_all, waiting
 

@@ -7,15 +7,15 @@ from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import manifest, palettes
 from pipeline.io.palettes import class_lists
+from pipeline.maps.conditions.condition import Condition
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.labels import LabelCondition
+from pipeline.maps.conditions.maps import MapKind, Maps
+from pipeline.maps.conditions.pose import PoseCondition
 from pipeline.params.file import Params
-from pipeline.preprocessing.conditions.condition import Condition
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.labels import LabelCondition
-from pipeline.preprocessing.conditions.maps import MapKind, Maps
-from pipeline.preprocessing.conditions.pose import PoseCondition
 
 
 def expected_kind(dataset: str, all_params: Params, stages: Collection[str]) -> MapKind | None:

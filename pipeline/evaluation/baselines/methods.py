@@ -24,9 +24,9 @@ from pipeline.errors import InputError
 from pipeline.inference import provenance, synthesize
 from pipeline.io import outputs
 from pipeline.io.split_table import read_index
+from pipeline.maps.conditions.maps import Maps
 from pipeline.params.metrics import CUSTOM_LABEL
 from pipeline.params.model_types import ModelType
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.runtime import torchrun
 from pipeline.runtime.costs import logging_part
 from pipeline.runtime.progress import notice, slow_work, track, with_heartbeats

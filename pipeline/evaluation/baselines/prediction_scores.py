@@ -17,8 +17,8 @@ from pipeline.evaluation.real_clips import RealClip
 from pipeline.inference.generate import append_empty_maps, append_predicted_maps, predict_frames, read_for_prediction
 from pipeline.inference.generator import TrainedGenerator
 from pipeline.io.palettes import VOID
-from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.preprocessing.conditions.tensors import tensor_to_frames
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.conditions.tensors import tensor_to_frames
 from pipeline.preprocessing.segmenter.iou import confusion, mean_iou
 from pipeline.runtime import progress
 from pipeline.vision import visualize

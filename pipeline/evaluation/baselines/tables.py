@@ -26,8 +26,8 @@ from pipeline.evaluation.scoring import drop_unsuitable_metrics, score
 from pipeline.evaluation.seen_footage import SplitFacts, fair_test
 from pipeline.io import manifest
 from pipeline.io.split_table import read_index
+from pipeline.maps.conditions.maps import Maps
 from pipeline.params.metrics import REAL
-from pipeline.preprocessing.conditions.maps import Maps
 
 LABELS = {name: method.label for name, method in METHODS.items()} | {"copy_last_frame": "copy last frame"}
 MEANINGS = {

@@ -21,11 +21,11 @@ from pipeline.evaluation.report import page
 from pipeline.io import arrays, manifest, palettes
 from pipeline.io.arrays import CONFIDENT
 from pipeline.io.manifest import Row
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.keypoints.pose_map import pictures, pose_map
 from pipeline.preprocessing.clips import filters
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.dataset import clip_preview
 from pipeline.preprocessing.dataset.quality_metrics import changed_labels
-from pipeline.preprocessing.pose_map import pictures, pose_map
 from pipeline.runtime.progress import track
 from pipeline.vision import visualize
 

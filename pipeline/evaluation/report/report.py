@@ -23,10 +23,10 @@ from pipeline.inference import provenance
 from pipeline.io import arrays
 from pipeline.io.palettes import Class, Palette
 from pipeline.io.split_table import read_index
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import MapKind, Maps
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.metrics import BASELINE_MEANINGS, CUSTOM_LABEL, METHOD_LABELS, WARPED_REFERENCE
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.preprocessing.segmenter.scores import label_scores
 from pipeline.training.curves import loss_curves
 from pipeline.training.diagnostics import TEST_CYCLE

@@ -13,8 +13,8 @@ from pipeline import paths
 from pipeline.evaluation.report import page
 from pipeline.io import arrays, manifest, outputs
 from pipeline.io.images.pixels import Picture
-from pipeline.preprocessing import face_sketch
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.keypoints import face_sketch
 from pipeline.preprocessing.known_answers.verdicts import Verdict
 from pipeline.runtime.costs import CostEstimate
 from pipeline.runtime.progress import as_bytes, format_duration

@@ -29,7 +29,7 @@ from pipeline.inference.generator import TrainedGenerator
 from pipeline.inference.onnx.graph import join_convolutions, with_exported_norms
 from pipeline.inference.onnx.quantization import quantize
 from pipeline.inference.onnx.step_module import StepModule
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.runtime.progress import notice
 from pipeline.vision import visualize
 

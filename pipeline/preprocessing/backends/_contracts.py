@@ -13,9 +13,9 @@ import numpy as np
 from pipeline.errors import InputError
 from pipeline.io.keypoints import POINTS
 from pipeline.io.palettes import VOID, Palette
+from pipeline.maps.regions import DetectedObject, Objects
 from pipeline.preprocessing.backends.edges import LandmarkDetector
 from pipeline.preprocessing.backends.extra_maps import TYPES
-from pipeline.preprocessing.backends.instances import DetectedObject, Objects
 from pipeline.preprocessing.backends.optical_flow import KnownMotion, Motion
 from pipeline.preprocessing.backends.pose import Person, Poses
 from pipeline.preprocessing.backends.segmentation import Labels

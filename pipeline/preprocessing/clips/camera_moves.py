@@ -8,8 +8,9 @@ import numpy as np
 from jaxtyping import Float
 
 from pipeline import params
-from pipeline.preprocessing.clips.fit import crop_box, fit
+from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence
+from pipeline.vision.fitting import crop_box
 
 WIDEST_VIEW = 0.97
 """Relative to the image. All frames are resampled, because a copy of the image would be sharper than the others."""

@@ -9,11 +9,11 @@ from pipeline.errors import InputError
 from pipeline.io import video
 from pipeline.io.images import read_size
 from pipeline.preprocessing.clips import telecine, trimming
-from pipeline.preprocessing.clips.fit import crop_box
 from pipeline.preprocessing.clips.planning import TEST_CLIP, clips_of_sequence
 from pipeline.preprocessing.clips.sampled_search import frames_to_search
 from pipeline.preprocessing.clips.sources import VIDEOS, Footage, SourceSequence, open_sequence
 from pipeline.runtime.progress import track
+from pipeline.vision.fitting import crop_box
 
 MANY_SEQUENCES = 50
 """With more to open, a bar shows the progress."""

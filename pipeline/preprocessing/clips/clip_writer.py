@@ -14,12 +14,13 @@ from pipeline.io import arrays
 from pipeline.io.manifest import Row
 from pipeline.preprocessing.clips import clip_files, overlaps, repeats
 from pipeline.preprocessing.clips.clip_statistics import ClipMeter
-from pipeline.preprocessing.clips.fit import crop_box, fit
+from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.planning import Planned
 from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence
 from pipeline.runtime.hashing import file_sha256, key_of
 from pipeline.runtime.progress import notice, track
 from pipeline.vision.boxes import Box
+from pipeline.vision.fitting import crop_box
 
 Tap = Callable[[int, Iterator[SourceFrame], Path], Iterator[SourceFrame]]
 """Lets an application store frames before they are scaled. Takes the number, the frames and the folder of a clip."""

@@ -12,7 +12,7 @@ from jaxtyping import UInt8
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import writing_video
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
 from pipeline.preprocessing.dataset.export import flat_controls
 from pipeline.preprocessing.dataset.export.clips import ExportClip
 

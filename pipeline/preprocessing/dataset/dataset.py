@@ -16,9 +16,9 @@ from pipeline.context import StageContext
 from pipeline.errors import InputError, NoUsableClips
 from pipeline.io import arrays, manifest, outputs, palettes, tables
 from pipeline.io.palettes import Palette
-from pipeline.preprocessing.conditions import reference
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions import reference
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import Maps
 
 POINTS = ("keypoints", "landmarks", "irises")
 """Arrays that have no height and width."""

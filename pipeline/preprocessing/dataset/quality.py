@@ -14,8 +14,8 @@ import numpy as np
 from pipeline.context import StageContext
 from pipeline.io import arrays
 from pipeline.io.arrays import CONFIDENT
+from pipeline.maps.conditions.maps import Maps
 from pipeline.preprocessing.clips import transitions
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.dataset import clip_preview
 from pipeline.preprocessing.dataset.quality_metrics import broken_objects, changed_labels
 from pipeline.runtime.frame_lists import consecutive_ranges, format_frames

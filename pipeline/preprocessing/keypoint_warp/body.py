@@ -7,7 +7,7 @@ import numpy as np
 
 from pipeline.io.images.pixels import round_to_uint8
 from pipeline.io.keypoints import FACE
-from pipeline.preprocessing.conditions.reference import NEUTRAL, Guidance
+from pipeline.maps.conditions.reference import NEUTRAL, Guidance
 from pipeline.preprocessing.keypoint_warp import face, geometry
 from pipeline.preprocessing.keypoint_warp.body_layers import BodyLayers
 from pipeline.preprocessing.keypoint_warp.geometry import Points, without_noise

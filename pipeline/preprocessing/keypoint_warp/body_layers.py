@@ -11,7 +11,7 @@ import scipy  # loads ndimage on first use, which is slow
 
 from pipeline.io.images.pixels import Picture
 from pipeline.io.keypoints import EYES, FACE, MIDDLE_OF_HIPS, NECK, NOSE, SHOULDERS
-from pipeline.preprocessing.conditions.reference import NEUTRAL
+from pipeline.maps.conditions.reference import NEUTRAL
 from pipeline.preprocessing.keypoint_warp import geometry, hands
 from pipeline.preprocessing.keypoint_warp.geometry import Colour, Layer, Points, as_xy, hull, is_same_colour, polygon
 from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HANDS, HEAD, LEGS, LEGS_AND_TOES, body_size, has_all

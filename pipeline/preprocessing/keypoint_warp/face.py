@@ -5,9 +5,9 @@ import numpy as np
 import scipy  # loads interpolate on first use, which is slow
 
 from pipeline.io.images.pixels import Picture, round_to_uint8
-from pipeline.preprocessing import eyes
-from pipeline.preprocessing.conditions.reference import NEUTRAL, Guidance
-from pipeline.preprocessing.face_sketch import IRIS_RADIUS
+from pipeline.maps.conditions.reference import NEUTRAL, Guidance
+from pipeline.maps.keypoints import eyes
+from pipeline.maps.keypoints.face_sketch import IRIS_RADIUS
 from pipeline.preprocessing.keypoint_warp import geometry
 from pipeline.preprocessing.keypoint_warp.geometry import (
     Points,

@@ -6,6 +6,7 @@ from itertools import pairwise
 import cv2
 import numpy as np
 
+from pipeline.maps.keypoints.pose_map import FINGERS
 from pipeline.preprocessing.keypoint_warp.geometry import (
     CIRCLE,
     Colour,
@@ -21,7 +22,6 @@ from pipeline.preprocessing.keypoint_warp.geometry import (
 )
 from pipeline.preprocessing.keypoint_warp.keypoints import ARMS, HANDS, body_size, has_all
 from pipeline.preprocessing.keypoint_warp.limbs import COVERAGE
-from pipeline.preprocessing.pose_map import FINGERS
 from pipeline.vision.boxes import Box
 from pipeline.vision.masks import Area, Colours, distance_to
 from pipeline.vision.warping import sample_at

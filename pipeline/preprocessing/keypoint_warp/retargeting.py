@@ -9,7 +9,7 @@ import numpy as np
 import scipy  # loads ndimage on first use, which is slow
 
 from pipeline.io.keypoints import FACE, HIPS, MIDDLE_OF_HIPS, NECK, SHOULDERS
-from pipeline.preprocessing import eyes
+from pipeline.maps.keypoints import eyes
 from pipeline.preprocessing.keypoint_warp import geometry, keypoints
 from pipeline.preprocessing.keypoint_warp.face import LIPS, RIGID
 from pipeline.preprocessing.keypoint_warp.geometry import Points, as_complex, as_xy, carried, rotation_and_scale

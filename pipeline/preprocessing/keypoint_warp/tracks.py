@@ -9,11 +9,11 @@ from jaxtyping import Complex
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.keypoints import MIDDLE_OF_HIPS, NECK, POINTS
-from pipeline.preprocessing import eyes, face_sketch, pose_map
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.preprocessing.conditions.pose import PoseCondition
-from pipeline.preprocessing.conditions.reference import Guidance, without_reference
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.conditions.pose import PoseCondition
+from pipeline.maps.conditions.reference import Guidance, without_reference
+from pipeline.maps.keypoints import eyes, face_sketch, pose_map
 from pipeline.preprocessing.keypoint_warp import keypoints
 from pipeline.preprocessing.keypoint_warp.body import pose_body
 from pipeline.preprocessing.keypoint_warp.body_layers import BodyLayers

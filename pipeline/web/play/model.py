@@ -20,14 +20,15 @@ from pipeline.inference.loading import open_folder
 from pipeline.inference.onnx import export
 from pipeline.inference.onnx.step_module import StepByStep
 from pipeline.io import outputs
+from pipeline.maps.conditions.condition import Condition
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.preprocessing import Preprocessing
 from pipeline.params.file import load_or_released
 from pipeline.params.model_types import Ability, require_ability
-from pipeline.preprocessing.conditions.condition import Camera, Condition
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
+from pipeline.preprocessing.camera import Camera, camera_for
 from pipeline.runtime import fingerprint, hashing
 from pipeline.runtime.progress import notice
 
@@ -174,7 +175,7 @@ class TrainedModel:
         about = json.loads((exported / "model.json").read_text())
         preprocessing = self._camera_preprocessing(self.kind.only, about["width"], about["height"])
         statistics = self.folder.training_statistics(self.kind) if preprocessing == self.preprocessing else {}
-        return self.kind.only.camera(preprocessing, statistics)
+        return camera_for(self.kind.only, preprocessing, statistics)
 
 
 def parse_size(text: str | None) -> tuple[int, int] | None:

@@ -19,7 +19,7 @@ from pipeline.errors import InputError
 from pipeline.inference import model as trained
 from pipeline.inference.onnx.run_model import Model
 from pipeline.io.video.encoding import encoding
-from pipeline.preprocessing.conditions.condition import Camera
+from pipeline.preprocessing.camera import Camera
 from pipeline.web.local_page import guarded_application, reading_request
 
 FILM_CRF = 18

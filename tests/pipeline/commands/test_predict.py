@@ -11,11 +11,11 @@ from models.baselines.map_predictor import MapPredictor
 from pipeline import __main__, params, paths
 from pipeline.inference.generator import save_generator
 from pipeline.io import palettes, video
+from pipeline.maps.conditions import labels
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.backends.segmentation import Labels
-from pipeline.preprocessing.conditions import labels
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.maps import MapKind
 from tests.conftest import REPOSITORY
 from tests.support.untrained import save_untrained
 

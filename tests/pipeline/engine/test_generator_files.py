@@ -23,9 +23,9 @@ from pipeline.inference.custom_generator import CustomGenerator
 from pipeline.inference.custom_loading import _with_copied_weights, weights_copy_name
 from pipeline.inference.segments import InferenceState, MapStream
 from pipeline.io import video
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.project.generator_choice import literal_options
 from pipeline.runtime import user_code
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params

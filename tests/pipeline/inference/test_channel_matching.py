@@ -10,10 +10,10 @@ from pipeline.inference.generator import save_generator
 from pipeline.inference.initial_weights import load_generator_weights
 from pipeline.io.palettes import Palette
 from pipeline.io.palettes.palette import Class
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.labels import LabelCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.tensors import foreground_from_maps, network_input
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.labels import LabelCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.tensors import foreground_from_maps, network_input
 from pipeline.runtime.progress import notice
 from tests.support.untrained import SMALL, enlarge_weights
 

@@ -13,9 +13,9 @@ from pipeline.inference.first_frames import SingleFrames
 from pipeline.inference.generate import generate, read_frame_maps, require_suitable
 from pipeline.inference.generator import TrainedImageGenerator, save_generator
 from pipeline.inference.step import OPTICAL_FLOW
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.tensors import foreground_from_maps, frames_to_tensor, tensor_to_frames
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.tensors import foreground_from_maps, frames_to_tensor, tensor_to_frames
 from tests.support.mapped_clips import maps_to_tensor
 from tests.support.untrained import Street, enlarge_weights, save_untrained, save_untrained_image_generator
 

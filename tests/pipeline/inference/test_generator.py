@@ -8,9 +8,9 @@ from pipeline.errors import InputError
 from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator, save_generator
 from pipeline.inference.initial_weights import load_generator_weights
 from pipeline.io import palettes
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.labels import LabelCondition
-from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.labels import LabelCondition
+from pipeline.maps.conditions.maps import MapKind
 
 KIND = MapKind(LabelCondition(palettes.load("camvid")), InstanceCondition())
 

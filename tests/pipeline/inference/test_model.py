@@ -16,14 +16,15 @@ from pipeline.__main__ import main
 from pipeline.commands.pretrained import export
 from pipeline.errors import InputError
 from pipeline.io import arrays, video
+from pipeline.maps.conditions import KINDS
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.pose import PoseCondition
+from pipeline.maps.keypoints import eyes
 from pipeline.params.file import load
-from pipeline.preprocessing import backends, eyes
+from pipeline.preprocessing import backends
 from pipeline.preprocessing.backends.pose import Person, Poses
-from pipeline.preprocessing.conditions import KINDS
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.pose import PoseCondition
 from pipeline.preprocessing.segmenter.network import Segmenter
 from pipeline.runtime.progress import notice
 from tests.conftest import PARAMS_TEXT, REPOSITORY, SHARED

@@ -19,8 +19,8 @@ from pipeline.inference.photograph import lacks_headroom, pose_problem
 from pipeline.inference.references import GUIDANCE
 from pipeline.io import arrays, video
 from pipeline.io.split_table import read_index
+from pipeline.maps.conditions.maps import Maps
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.preprocessing.keypoint_warp.keypoints import completed
 from pipeline.training.keypoint_windows import KeypointWindows, aligned_target
 from pipeline.vision import visualize

@@ -26,9 +26,9 @@ from pipeline.inference.references import GUIDANCE
 from pipeline.inference.shot_guide import ShotGuide
 from pipeline.io import arrays, video
 from pipeline.io.split_table import read_index
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import MapKind, Maps
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import MapKind, Maps
 from pipeline.runtime.progress import notice
 from pipeline.training.batch import Batch
 from pipeline.training.refiner_windows import CoarseWindows

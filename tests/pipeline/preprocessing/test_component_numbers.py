@@ -1,7 +1,7 @@
 import cv2
 import numpy as np
 
-from pipeline.preprocessing.instance_masks import components
+from pipeline.maps.regions import components
 
 
 def test_regions_have_the_numbers_that_opencv_gives_them_in_the_whole_frame():

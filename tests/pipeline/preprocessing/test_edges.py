@@ -10,11 +10,11 @@ from pipeline import params
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, video
+from pipeline.maps.keypoints.face_sketch import draw
 from pipeline.preprocessing import edges
 from pipeline.preprocessing.backends.edges import LandmarkDetector
 from pipeline.preprocessing.backends.edges.face_sketch import build as face_sketch
 from pipeline.preprocessing.backends.edges.face_sketch_dlib import build as face_sketch_dlib
-from pipeline.preprocessing.face_sketch import draw
 from tests.support import stand_ins
 from tests.support.face_landmarks import face
 

@@ -15,10 +15,10 @@ from pipeline.engine import runner
 from pipeline.engine.dry_run import table
 from pipeline.engine.targets import Target
 from pipeline.errors import InputError
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.tensors import network_input, window_input
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.tensors import network_input, window_input
 from tests.conftest import change_params
 from tests.support.new_project import empty_project  # noqa: F401
 from tests.support.small_datasets import SMALL, build, person

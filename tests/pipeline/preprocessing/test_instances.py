@@ -5,9 +5,9 @@ from pipeline import params
 from pipeline.context import StageContext
 from pipeline.io import arrays, palettes
 from pipeline.io.palettes import Class, Palette
-from pipeline.preprocessing.backends.instances import DetectedObject, Objects
+from pipeline.maps.instance_tracking import InstanceTracker
+from pipeline.maps.regions import DetectedObject, Objects
 from pipeline.preprocessing.backends.instances.given import main_label
-from pipeline.preprocessing.instance_tracking import InstanceTracker
 from pipeline.preprocessing.instances import run_clip
 from pipeline.vision.warping import warped_ids
 

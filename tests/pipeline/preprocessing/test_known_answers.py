@@ -18,13 +18,14 @@ from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.io import arrays, palettes
 from pipeline.io.keypoints import COCO_BODY, expand_keypoints
+from pipeline.maps.regions import components
 from pipeline.preprocessing import backends
 from pipeline.preprocessing import instances as instances_stage
 from pipeline.preprocessing.backends.optical_flow import opencv_dis, ptlflow, torchvision_raft
 from pipeline.preprocessing.backends.pose import Person
-from pipeline.preprocessing.clips.fit import fit_picture
-from pipeline.preprocessing.instance_masks import combine, components
+from pipeline.preprocessing.instance_masks import combine
 from pipeline.preprocessing.known_answers import instances, optical_flow, pose
+from pipeline.vision.fitting import fit_picture
 from tests.support import fake_detectron2
 from tests.support.fake_detectron2 import DefaultPredictor, Instances
 from tests.support.stand_ins import pyopenpose

@@ -84,7 +84,7 @@ def test_settings_count_only_where_they_are_used():
 
 def test_only_edited_modules_are_listed(monkeypatch):
     modules = reached_modules("pipeline.training.train")
-    assert {"pipeline.preprocessing.conditions.tensors", "models.generator"} <= set(modules)
+    assert {"pipeline.maps.conditions.tensors", "models.generator"} <= set(modules)
     assert {"torch", "numpy"} <= library_versions(modules).keys()
     edited = {"models.warp", "pipeline.errors", "pipeline.runtime.progress"}  # the last two change no result
     assert edited <= set(modules)

@@ -3,7 +3,7 @@ import pandas as pd
 
 from pipeline import params
 from pipeline.io import arrays, palettes
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
 from pipeline.training.added_objects import MAX_COVERED_SHARE, SCALES, crop_objects, paste_objects, random_objects
 from pipeline.training.augmentation import borders
 from pipeline.training.windows import Windows

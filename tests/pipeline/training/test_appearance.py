@@ -14,7 +14,7 @@ from pipeline.inference.generate import generate, with_appearances
 from pipeline.inference.generator import TrainedGenerator, save_generator
 from pipeline.inference.onnx import export
 from pipeline.inference.onnx.step_module import StepByStep
-from pipeline.preprocessing.conditions.appearance_ids import appearance_classes
+from pipeline.maps.conditions.appearance_ids import appearance_classes
 from pipeline.training import appearance, setup
 from pipeline.training.devices import Devices
 from tests.support.mapped_clips import CAR, PALETTE, ROAD, SKY

@@ -5,10 +5,10 @@ import torch
 
 from models.warp import warp
 from pipeline import params
-from pipeline.preprocessing import face_sketch
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.transform import Transform
-from pipeline.preprocessing.pose_map import LIMBS
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.transform import Transform
+from pipeline.maps.keypoints import face_sketch
+from pipeline.maps.keypoints.pose_map import LIMBS
 from pipeline.training.augmentation import (
     random_dropped_parts,
     random_edgeless_classes,

@@ -9,8 +9,8 @@ import pytest
 import torch
 
 from pipeline.io import arrays
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.transform import Transform
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.transform import Transform
 from pipeline.runtime import resources, torchrun
 from pipeline.training import frame_cache
 from pipeline.training.excerpt import Excerpt

@@ -2,8 +2,8 @@ import torch
 
 from models.video_generator import Generated, State
 from pipeline.io import palettes
-from pipeline.preprocessing.conditions.labels import LabelCondition
-from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.maps.conditions.labels import LabelCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.training.batch import Batch
 from pipeline.training.monitor import MAX_FRAMES, preview
 

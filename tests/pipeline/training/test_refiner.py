@@ -17,9 +17,9 @@ from pipeline.inference.first_frames import SingleFrames
 from pipeline.inference.generate import generate, read_frame_maps
 from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.io import arrays
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.tensors import frames_to_tensor
-from pipeline.preprocessing.conditions.transform import Transform
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.tensors import frames_to_tensor
+from pipeline.maps.conditions.transform import Transform
 from pipeline.training import blank_steps, networks, parts, setup
 from pipeline.training.devices import Devices
 from pipeline.training.windows import Windows

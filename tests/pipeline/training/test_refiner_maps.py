@@ -9,9 +9,9 @@ from pipeline import paths
 from pipeline.inference import generate, step
 from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.tensors import coarse_input, frames_to_tensor, maps_as_tensors, network_input
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.tensors import coarse_input, frames_to_tensor, maps_as_tensors, network_input
 from pipeline.training import networks, parts, setup
 from pipeline.training.devices import Devices
 from pipeline.training.frame_cache import CACHE

@@ -6,8 +6,8 @@ import torch.nn.functional as F
 
 from models.maps import halve_size
 from pipeline.inference.generator import TrainedGenerator
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.training.saved_steps import mark_unfinished
 from tests.support.tiny_trainings import PHASES, section
 from tests.support.untrained import save_untrained

@@ -9,8 +9,8 @@ from models.discriminator import temporal_groups
 from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io import arrays, palettes
-from pipeline.preprocessing import eyes
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.keypoints import eyes
 from pipeline.training.excerpt import frame_groups
 from pipeline.training.windows import Window, Windows
 from tests.support.face_landmarks import with_eyes

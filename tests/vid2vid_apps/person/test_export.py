@@ -1,7 +1,7 @@
 import numpy as np
 
 from pipeline.io import arrays
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
 from pipeline.preprocessing.dataset.export.clips import ExportClip
 from vid2vid_apps.person.figure.screen import SCREENS, Backdrop
 

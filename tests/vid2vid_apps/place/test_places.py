@@ -13,8 +13,8 @@ import vid2vid
 from pipeline import paths, sample_world
 from pipeline.__main__ import main
 from pipeline.io import arrays, manifest, video
+from pipeline.maps.conditions.maps import Maps
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.web.play.model import TrainedModel
 from pipeline.web.play.server import Player, application
 from tests import gpu_cases

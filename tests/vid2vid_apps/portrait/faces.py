@@ -7,7 +7,7 @@ import numpy as np
 import pandas as pd
 
 from pipeline.io import arrays, manifest
-from pipeline.preprocessing import face_shape
+from pipeline.maps.keypoints import face_shape
 
 SIDE = 96
 

@@ -8,9 +8,9 @@ import pytest
 import torch
 
 from pipeline.io import arrays
-from pipeline.preprocessing import face_shape
-from pipeline.preprocessing.conditions.maps import Maps
-from pipeline.preprocessing.conditions.tensors import tensor_to_frames
+from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.conditions.tensors import tensor_to_frames
+from pipeline.maps.keypoints import face_shape
 from tests.vid2vid_apps.portrait.faces import SIDE, face, filmed, picture, write_clips
 from vid2vid_apps.portrait import training_frames
 from vid2vid_apps.portrait.animation import Animation

@@ -1,7 +1,7 @@
 import numpy as np
 import pytest
 
-from pipeline.preprocessing import face_shape
+from pipeline.maps.keypoints import face_shape
 from tests.vid2vid_apps.portrait.faces import face, filmed
 from vid2vid_apps.portrait.driving import EYES, GAP, Driving, measure_face
 

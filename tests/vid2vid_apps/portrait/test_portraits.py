@@ -18,9 +18,9 @@ from pipeline.engine import runner
 from pipeline.errors import InputError
 from pipeline.inference.face_crops import find_face_crops
 from pipeline.io import arrays, manifest, video
+from pipeline.maps.conditions.landmarks import Landmarks
+from pipeline.maps.conditions.preprocessing import FaceCrop
 from pipeline.preprocessing.clips.fit import with_bars
-from pipeline.preprocessing.conditions.landmarks import Landmarks
-from pipeline.preprocessing.conditions.preprocessing import FaceCrop
 from pipeline.runtime import progress
 from pipeline.web import local_page
 from tests.conftest import IN_PROCESS, change_params

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import numpy as np
 
-from pipeline.preprocessing import eyes
+from pipeline.maps.keypoints import eyes
 from pipeline.preprocessing.backends import _source_maps
 from pipeline.preprocessing.backends.edges import Frames, LandmarkDetector
 from pipeline.runtime.progress import notice

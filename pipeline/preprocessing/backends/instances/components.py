@@ -4,8 +4,8 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline.io.palettes import Palette
-from pipeline.preprocessing.backends.instances import Find, Objects
-from pipeline.preprocessing.instance_masks import components
+from pipeline.maps.regions import Objects, components
+from pipeline.preprocessing.backends.instances import Find
 
 
 def build(palette: Palette, min_pixels: int) -> Find:

@@ -11,9 +11,10 @@ from jaxtyping import UInt8
 
 from pipeline.errors import InputError, as_input_error
 from pipeline.io.palettes import Palette
+from pipeline.maps.regions import Objects
 from pipeline.params import CountOrZero, Fraction, Pixels
 from pipeline.preprocessing.backends import _detectron2
-from pipeline.preprocessing.backends.instances import Find, Objects
+from pipeline.preprocessing.backends.instances import Find
 from pipeline.preprocessing.instance_masks import Mask, combine
 from pipeline.weights import load_once, path_of
 

@@ -6,8 +6,9 @@ import numpy as np
 from jaxtyping import UInt8, UInt16
 
 from pipeline.io.palettes import Palette
+from pipeline.maps.regions import DetectedObject, Objects
 from pipeline.preprocessing.backends import _source_maps
-from pipeline.preprocessing.backends.instances import DetectedObject, Find, Objects
+from pipeline.preprocessing.backends.instances import Find
 
 
 def build(clips: Path, palette: Palette) -> Find:

@@ -9,9 +9,10 @@ from torch import Tensor
 from torchvision.models.detection import MaskRCNN_ResNet50_FPN_Weights
 
 from pipeline.io.palettes import Palette
+from pipeline.maps.regions import Objects
 from pipeline.params import CountOrZero, Fraction, Pixels
 from pipeline.preprocessing.backends import _torchvision
-from pipeline.preprocessing.backends.instances import Find, Objects
+from pipeline.preprocessing.backends.instances import Find
 from pipeline.preprocessing.instance_masks import Mask, combine
 from pipeline.weights import load_once, path_of
 

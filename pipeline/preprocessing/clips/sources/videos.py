@@ -29,7 +29,7 @@ from pipeline.preprocessing.clips import (
     telecine,
     trimming,
 )
-from pipeline.preprocessing.clips.fit import covering_size, fit
+from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.sources import (
     Footage,
     SourceFrame,
@@ -43,6 +43,7 @@ from pipeline.preprocessing.clips.trimming import Trim
 from pipeline.runtime.allocator import trimming_heap
 from pipeline.runtime.progress import notice, notice_all
 from pipeline.vision.boxes import Box
+from pipeline.vision.fitting import covering_size
 
 SAMPLED_FRAMES = 12
 """If a video is not searched whole, its black bars are measured in this many frames."""

@@ -18,9 +18,9 @@ from pipeline.io import arrays, captions
 from pipeline.io.video import lossless
 from pipeline.io.video.stored import encoding_frames
 from pipeline.io.video.writing import notice_odd_size
-from pipeline.preprocessing.conditions.condition import FileFormat
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.condition import FileFormat
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.maps import Maps
 from pipeline.preprocessing.dataset.export import dwpose
 from pipeline.preprocessing.dataset.finished import SPLITS, FinishedDataset
 from pipeline.runtime.progress import track

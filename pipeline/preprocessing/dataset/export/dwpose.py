@@ -12,7 +12,7 @@ import numpy as np
 from jaxtyping import Float, Float32, UInt8
 
 from pipeline.io.keypoints import FACE, LEFT_HAND, MIDDLE_OF_HIPS, NECK, NOSE, RIGHT_HAND, SHOULDERS
-from pipeline.preprocessing.pose_map import FINGERS
+from pipeline.maps.keypoints.pose_map import FINGERS
 
 JOINTS = [point for point in range(19) if point != MIDDLE_OF_HIPS]
 ARMS = ((NECK, 2), (NECK, 5), (2, 3, 4), (5, 6, 7))

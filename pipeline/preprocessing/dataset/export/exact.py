@@ -10,9 +10,9 @@ from ruamel.yaml import YAML
 from pipeline import params
 from pipeline.io import manifest, palettes
 from pipeline.io.video import lossless
+from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.params import earlier
 from pipeline.preprocessing.clips.sources import paired
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.dataset.export.clips import Export, ExportClip
 
 TABLE, PALETTE = "metadata.csv", "palette.yaml"

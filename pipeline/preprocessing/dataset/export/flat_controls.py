@@ -7,8 +7,8 @@ import numpy as np
 from pipeline import params
 from pipeline.errors import format_names
 from pipeline.io.images.pixels import Picture
-from pipeline.preprocessing.conditions.condition import Condition
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.condition import Condition
+from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.dataset.export.clips import ExportClip
 
 SIMILAR_LEVELS = 16

@@ -11,10 +11,10 @@ from pipeline import __main__, paths
 from pipeline.commands.pretrained import synthesize
 from pipeline.inference.appearances import Appearances
 from pipeline.io import palettes, video
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.maps import MapKind
 from pipeline.project import new_dataset
 from tests.conftest import PARAMS_TEXT, change_params
 from tests.support.mapped_clips import CAR

@@ -13,8 +13,8 @@ from pipeline.commands.synthesize.map_files import MapFolder
 from pipeline.errors import InputError
 from pipeline.inference.video_maps import mark_cuts
 from pipeline.io import palettes
-from pipeline.preprocessing.conditions.labels import LabelCondition
-from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.maps.conditions.labels import LabelCondition
+from pipeline.maps.conditions.maps import MapKind
 from tests.conftest import REPOSITORY
 from tests.support import streets
 from tests.support.new_project import empty_project  # noqa: F401

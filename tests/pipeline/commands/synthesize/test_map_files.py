@@ -10,12 +10,12 @@ from PIL import Image
 from pipeline.commands.synthesize import map_files
 from pipeline.errors import InputError
 from pipeline.io import palettes
-from pipeline.preprocessing import face_sketch
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.labels import LabelCondition
-from pipeline.preprocessing.conditions.maps import MapKind, Maps
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.labels import LabelCondition
+from pipeline.maps.conditions.maps import MapKind, Maps
+from pipeline.maps.keypoints import face_sketch
 from tests.support import streets
 from tests.support.face_landmarks import with_eyes
 from tests.support.mapped_clips import CAR, PALETTE

@@ -22,16 +22,17 @@ from pipeline.commands.synthesize import command, other_gpus, resuming
 from pipeline.commands.synthesize.request import model_key
 from pipeline.inference import frame_maker, segments
 from pipeline.io import video
+from pipeline.maps import instance_tracking
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.labels import LabelCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.pose import PoseCondition
+from pipeline.maps.regions import components
 from pipeline.params.file import load
-from pipeline.preprocessing import backends, instance_tracking
+from pipeline.preprocessing import backends
 from pipeline.preprocessing.backends.pose import Person, Poses
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
-from pipeline.preprocessing.conditions.instances import InstanceCondition
-from pipeline.preprocessing.conditions.labels import LabelCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.pose import PoseCondition
-from pipeline.preprocessing.instance_masks import components
 from pipeline.runtime.progress import notice
 from tests.support.mapped_clips import CAR, PALETTE, ROAD
 from tests.support.poses import standing, write_pose

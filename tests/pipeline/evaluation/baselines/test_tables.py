@@ -9,8 +9,8 @@ from pipeline.errors import InputError
 from pipeline.evaluation.baselines import methods, tables
 from pipeline.evaluation.baselines.methods import METHODS
 from pipeline.io import manifest
+from pipeline.maps.conditions.maps import Maps
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions.maps import Maps
 from tests.conftest import REPOSITORY
 from tests.support.reports import Page
 from tests.support.synthesized_clips import EVALUATION, SynthesizedClips

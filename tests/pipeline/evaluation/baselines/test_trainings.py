@@ -16,8 +16,8 @@ from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError
 from pipeline.inference.generator import TrainedGenerator
 from pipeline.io import arrays
+from pipeline.maps.conditions.maps import Maps
 from pipeline.params.file import load
-from pipeline.preprocessing.conditions.maps import Maps
 from pipeline.project import new_dataset
 from pipeline.training import train
 from tests.conftest import IN_PROCESS, PARAMS_TEXT, change_params

@@ -14,7 +14,7 @@ from pipeline.context import StageContext
 from pipeline.evaluation import lookalikes
 from pipeline.evaluation.report import quality_page
 from pipeline.io import arrays, video
-from pipeline.preprocessing.conditions.maps import Maps
+from pipeline.maps.conditions.maps import Maps
 from tests.conftest import change_params
 from tests.support.mapped_clips import HEIGHT, WIDTH, MappedClips
 from tests.support.quality_clip import Clip

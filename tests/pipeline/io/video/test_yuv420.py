@@ -16,8 +16,8 @@ from pipeline.io.video.display import BT709
 from pipeline.io.video.planes import BT601
 from pipeline.io.video.yuv420 import Yuv420
 from pipeline.preprocessing.clips.clips import run_sequence
-from pipeline.preprocessing.clips.fit import fit_picture
 from pipeline.preprocessing.clips.sources import SourceSequence
+from pipeline.vision.fitting import fit_picture
 from tests.support.raw_videos import CLIPS
 from tests.support.video_frames import pan
 

@@ -12,9 +12,9 @@ from pipeline.io import video
 from pipeline.io.video import lossless
 from pipeline.io.video.encoding import encoding
 from pipeline.io.video.planes import PRORES
+from pipeline.maps.conditions.maps import Maps
 from pipeline.preprocessing.clips import clip_files
 from pipeline.preprocessing.clips.given_maps import finding
-from pipeline.preprocessing.conditions.maps import Maps
 from tests.support import streets
 from tests.support.given_maps import OPTIONS, as_images
 from tests.support.new_project import empty_project, new  # noqa: F401

@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 from pipeline.io.images.pixels import resized
-from pipeline.preprocessing.clips.fit import fit_smoothly
-from pipeline.preprocessing.conditions.transform import Transform
+from pipeline.maps.conditions.transform import Transform
+from pipeline.vision.fitting import fit_smoothly
 
 SCALINGS = {
     "image": lambda values: resized(values, (20, 14)),

@@ -14,9 +14,9 @@ from pipeline import params, paths
 from pipeline.__main__ import main
 from pipeline.errors import InputError
 from pipeline.io import arrays, video
+from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.preprocessing.clips.given_maps.frame_names import numbers_of_maps
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles
-from pipeline.preprocessing.conditions.extra import ExtraMapCondition
 from pipeline.project.raw_data import map_meaning
 from tests.support import streets
 from tests.support.given_maps import OPTIONS, as_images

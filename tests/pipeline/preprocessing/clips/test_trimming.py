@@ -11,13 +11,13 @@ from pipeline import paths
 from pipeline.context import StageContext
 from pipeline.inference import video_maps
 from pipeline.io import arrays, manifest, video
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import MapKind
+from pipeline.maps.conditions.preprocessing import Preprocessing
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files, trimming
 from pipeline.preprocessing.clips.clips import run_sequence
 from pipeline.preprocessing.clips.sources import find_sequences, open_sequence
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import MapKind
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
 from pipeline.project import new_from_footage
 from pipeline.vision.boxes import Box
 from tests.conftest import REPOSITORY

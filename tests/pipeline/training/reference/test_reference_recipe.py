@@ -9,7 +9,7 @@ import torch
 from PIL import Image
 
 from models.blocks import InstanceNorm
-from pipeline.preprocessing.conditions.tensors import frames_to_tensor, network_input
+from pipeline.maps.conditions.tensors import frames_to_tensor, network_input
 from pipeline.training import setup
 from pipeline.training.batch import Batch, StepInput, batches
 from pipeline.training.devices import Devices

@@ -28,11 +28,12 @@ from pipeline.inference.examples import ExampleMaps
 from pipeline.inference.onnx.export import write
 from pipeline.inference.onnx.run_model import Model, stored
 from pipeline.io import palettes, video
-from pipeline.preprocessing.conditions import objects
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.face import FaceCondition
-from pipeline.preprocessing.conditions.preprocessing import Preprocessing
-from pipeline.preprocessing.instance_masks import components
+from pipeline.maps.conditions import objects
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.preprocessing import Preprocessing
+from pipeline.maps.regions import components
+from pipeline.preprocessing.camera import camera_for
 from pipeline.training.augmentation import without_edges
 from pipeline.web.play import page as web
 from pipeline.web.play import play
@@ -304,7 +305,7 @@ def moving_square(path: Path) -> Path:
 def test_a_video_file_drives_the_model_like_a_camera(chromium, outlines, serve, tmp_path):
     canny = params.Edges(backend="canny", options={}, carry=0, missing="cut", smooth=0.0)
     preprocessing = Preprocessing(width=WIDTH, height=HEIGHT, face_crop=None, stages={"edges": canny.model_dump()})
-    page = opened(chromium, serve(application(outlines, EdgeCondition().camera(preprocessing, {}))))
+    page = opened(chromium, serve(application(outlines, camera_for(EdgeCondition(), preprocessing, {}))))
     film = page.evaluate(FILM)
     page.locator("#video-file").set_input_files(moving_square(tmp_path / "square.mp4"))
     page.wait_for_function(CHANGED, arg=film)

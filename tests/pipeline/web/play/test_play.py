@@ -14,8 +14,8 @@ from pipeline.commands import export_model
 from pipeline.errors import InputError
 from pipeline.inference import examples, provenance
 from pipeline.inference.onnx import export
-from pipeline.preprocessing.conditions.edges import EdgeCondition
-from pipeline.preprocessing.conditions.maps import MapKind
+from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.web import local_page
 from pipeline.web.play import page, play
 from pipeline.web.play.model import TrainedModel

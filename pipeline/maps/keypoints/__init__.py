@@ -1,0 +1,1 @@
+"""Draws the keypoints of faces and bodies as the maps that a generator sees."""
