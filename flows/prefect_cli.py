@@ -53,6 +53,6 @@ if __name__ == "__main__":
     Thread(target=_exit_when_stdin_closes, daemon=True).start()
     logging.getLogger("uvicorn.error").addFilter(has_no_password)
     AioSqliteConfiguration.begin_transaction = _begin_immediate
-    server.replace_placeholder_string_in_files = _prepare_ui  # type: ignore[assignment]
+    server.replace_placeholder_string_in_files = _prepare_ui
     root.router.routes = [route for route in root.router.routes if route.path != "/ready"]  # it needs no password
     runpy.run_module("prefect", run_name="__main__")

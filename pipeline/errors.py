@@ -31,6 +31,10 @@ class NotUtf8(InputError):
     """A text file has another encoding. Code that skips files of other kinds must not skip this one."""
 
 
+class MixedSizes(BadFootage):
+    """The images of a sequence differ in size."""
+
+
 class NoUsableClips(InputError):
     """All clips of a dataset, or of one of its splits, are left out."""
 

@@ -11,6 +11,7 @@ from unittest import mock
 import pytest
 
 from benchmarks import (
+    conversion,
     damaged_videos,
     frame_loop,
     fresh_streets,
@@ -61,6 +62,12 @@ def test_each_benchmark_is_run_in_this_file() -> None:
 def test_each_kind_of_training_step_is_timed() -> None:
     with QuickBfloat16():
         assert len(printed_rows(training_step, "--size", "32x32", "--rounds", 1, "--bfloat16")) == 6
+
+
+@pytest.mark.slow
+def test_the_conversion_is_timed_for_streams_and_files() -> None:
+    rows = printed_rows(conversion, "--size", "1400x700", "--frames", 2)
+    assert len(rows) == 6 and all(float(row["CPU ms a frame"]) > 0 for row in rows)
 
 
 @pytest.mark.slow

@@ -143,6 +143,7 @@ def test_python_examples(project):
 
     result = vid2vid.read_video("out.mp4")
     assert (len(result), result.width, result.height, result.frames_per_second) == (4, 48, 32, 60)
+    assert cv2.imread("latest.png").shape == (32, 48, 3)
     generated = np.stack(list(vid2vid.read_video("street.mov")))
     assert np.corrcoef(generated.flat, np.stack([frame.rgb for frame in names["street"]]).flat)[0, 1] > 0.7
 

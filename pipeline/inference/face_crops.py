@@ -12,6 +12,7 @@ from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture
 from pipeline.io.video.writing import checked_frames
 from pipeline.maps.conditions.preprocessing import FaceCrop
+from pipeline.maps.values import as_pictures
 from pipeline.preprocessing.clips import scene_cuts
 from pipeline.preprocessing.clips.sources.faceforensics import crop_boxes
 from pipeline.runtime.progress import notice, track_frames
@@ -48,7 +49,7 @@ def find_face_crops(frames: Iterable[Picture], crop: FaceCrop, face: int | None)
 
     def detect_while_reading() -> Iterator[Picture]:
         num_frames = len(frames) if isinstance(frames, Sized) else None
-        for t, rgb in enumerate(checked_frames(track_frames(frames, "finding the face", num_frames))):
+        for t, rgb in enumerate(checked_frames(as_pictures(track_frames(frames, "finding the face", num_frames)))):
             shapes.append(rgb.shape[:2])
             if t % crop.every == 0:
                 faces[t] = face_tracking.detect_faces([rgb], every=1)[0]

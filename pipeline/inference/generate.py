@@ -24,6 +24,7 @@ from pipeline.maps.conditions.tensors import (
     frames_to_tensor,
     maps_as_tensors,
 )
+from pipeline.maps.values import warn_if_clipped
 from pipeline.params.extra_maps import INPUT
 from pipeline.runtime.cuda_graphs import download_later, map_tensors
 from pipeline.runtime.prefetch import read_ahead
@@ -60,7 +61,7 @@ def require_suitable(maps: Maps, generator: TrainedGenerator | TrainedImageGener
         if isinstance(kind, ExtraMapCondition) and kind.name == INPUT and kind.dtype != "uint8":
             stored = maps.files()[INPUT][INPUT]
             for t in np.unique(np.linspace(0, len(stored) - 1, CHECKED_FRAMES, dtype=int)).tolist():
-                if kind.warn_if_clipped(stored[t], t):
+                if warn_if_clipped(stored[t], kind, f"frame {t} of the input"):
                     break
 
 
@@ -156,7 +157,7 @@ def _pinned(maps: FrameMaps, device: torch.device) -> Given:
 
 
 def _as_array(rgb: UInt8[Tensor, "h w 3"]) -> UInt8[np.ndarray, "h w 3"]:
-    if rgb.is_cuda:
+    if rgb.is_cuda or rgb.is_contiguous():
         return rgb.contiguous().cpu().numpy()
     return np.stack([channel.numpy() for channel in rgb.unbind(dim=-1)], axis=-1)  # faster than contiguous()
 

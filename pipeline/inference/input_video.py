@@ -1,6 +1,7 @@
 """Reads a video as the map of a model that has learned from pairs of videos."""
 
-from collections.abc import Iterable, Iterator, Sized
+from collections.abc import Callable, Iterable, Iterator, Sized
+from functools import partial
 from itertools import islice
 from typing import Any
 
@@ -14,11 +15,13 @@ from pipeline.inference.video_maps import mark_cuts
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import FrameFolder, Recording
 from pipeline.maps.conditions.extra import ExtraMapCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.maps.conditions.preprocessing import Preprocessing
+from pipeline.maps.converter import MapConverter
+from pipeline.maps.values import as_image
 from pipeline.preprocessing.clips import transitions
-from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values, as_map, clip_stuck_pixels
-from pipeline.runtime.progress import notice
-from pipeline.vision.fitting import fit_smoothly, notice_crop
+from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values
+from pipeline.vision.fitting import notice_crop
 
 
 def open_input(
@@ -34,13 +37,11 @@ def open_input(
         frames = MapFiles(files, is_video=not isinstance(frames, FrameFolder))
 
     def read_scaled(start: int) -> Iterator[Values]:
-        size, has_warned = None, False
-        for t, values in enumerate(map(preprocessing.cropped, read_values(frames, kind, options, start)), start):
-            size = size or _output_size(values.shape[1], values.shape[0], kind, preprocessing, scale)
-            fitted = fit_input(values, kind, *size, bicubic=options.get("bicubic", False))
-            has_warned = has_warned or kind.warn_if_clipped(fitted, t)
-            yield fitted
-        if not size:
+        convert, maps = input_converter(kind, preprocessing, scale), None
+        for t, values in enumerate(read_values(frames, kind, options, start), start):
+            maps = convert(values, f"frame {t} of the input")
+            yield maps[kind.name]
+        if maps is None:
             raise InputError("the video has no frames")
 
     def thumbnail(values: Values) -> Picture:
@@ -54,16 +55,24 @@ def open_input(
     return MapStream(len(frames) if isinstance(frames, Sized) else None, read)
 
 
+def input_converter(
+    kind: ExtraMapCondition, preprocessing: Preprocessing, scale: float | None
+) -> Callable[..., dict[str, np.ndarray]]:
+    """Returns a function that crops and scales the next frame as in training. Its second argument names the frame."""
+    options = preprocessing.section(kind.name).options
+    size_for = partial(_output_size, kind=kind, preprocessing=preprocessing, scale=scale)
+    converter = MapConverter(MapKind(kind), "", size_for=size_for, options={kind.name: options | {"smooth": True}})
+    return lambda frame, what="rgb": converter(preprocessing.cropped(as_image(frame, what, kind.channels)), what)
+
+
 def read_values(
     frames: Iterable[np.ndarray], kind: ExtraMapCondition, options: dict[str, Any], start: int = 0
 ) -> Iterator[Values]:
     """Reads the frames from `start` on. `options` are those of the backend `given` in training."""
-    if isinstance(frames, MapFiles):
-        as_shown = options.get("as_shown") or _needs_conversion(frames, kind)
-        maps = frames.read(range(start, len(frames)), grey=False, name=kind.name, as_shown=as_shown)
-    else:
-        maps = (as_map(np.asarray(frame), f"frame {t}") for t, frame in islice(enumerate(frames), start, None))
-    return map(clip_stuck_pixels, maps) if options.get("clip_stuck") else maps
+    if not isinstance(frames, MapFiles):
+        return islice(frames, start, None)
+    as_shown = options.get("as_shown") or _needs_conversion(frames, kind)
+    return frames.read(range(start, len(frames)), grey=False, name=kind.name, as_shown=as_shown)
 
 
 def _needs_conversion(files: MapFiles, kind: ExtraMapCondition) -> bool:
@@ -82,24 +91,3 @@ def _output_size(
         notice_crop("the input", (width, height), trained)
         return trained
     return size
-
-
-def fit_input(values: Values, kind: ExtraMapCondition, width: int, height: int, *, bicubic: bool = False) -> np.ndarray:
-    """Returns a picture in this size, with the channels and the unit of the training."""
-    if (values.shape[2], kind.channels) == (3, 1):
-        values = cv2.cvtColor(values, cv2.COLOR_RGB2GRAY)
-    elif (values.shape[2], kind.channels) == (1, 3):
-        values = values.repeat(3, axis=2)
-    if {values.dtype.kind, np.dtype(kind.dtype).kind} == {"f"}:  # another precision, but the same unit
-        values = values.astype(np.float32)
-    elif values.dtype.name != kind.dtype:
-        white = 1 if values.dtype.kind == "f" else np.iinfo(values.dtype).max
-        is_picture = kind.dtype == "uint8" or (kind.low == 0 and kind.high in (1, 65535))
-        if not is_picture or np.nanmedian(values) > white:
-            raise InputError(
-                f"the input has {values.dtype} of an unknown unit, but the model has learned from {kind.dtype} "
-                f"from {kind.low:g} to {kind.high:g}: convert it to that type and unit"
-            )
-        notice(f"the input has {values.dtype}, so 0 to {white} is scaled to the model's {kind.low:g} to {kind.high:g}")
-        values = kind.values(values / white)
-    return fit_smoothly(values, width, height, bicubic=bicubic)

@@ -3,7 +3,7 @@
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
 from fractions import Fraction
-from functools import cached_property, partial
+from functools import cache, cached_property, partial
 from itertools import chain, islice, repeat
 from operator import length_hint
 from pathlib import Path
@@ -42,7 +42,9 @@ from pipeline.inference.segments import (
 from pipeline.inference.shot_guide import MappedFrame, guide_clip
 from pipeline.inference.step import OPTICAL_FLOW
 from pipeline.inference.stream import ENDLESS, Stream
-from pipeline.io import arrays, folders
+from pipeline.io import arrays, folders, manifest
+from pipeline.io.annotations.label_files import SAMPLE_SIZE
+from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
 from pipeline.io.file_order import sort_by_number, sort_folders
 from pipeline.io.images.files import filter_images, group_by_folder
 from pipeline.io.images.pixels import Picture
@@ -50,13 +52,18 @@ from pipeline.io.video.encoding import encoding
 from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.maps.conditions.maps import Maps
 from pipeline.maps.conditions.preprocessing import Preprocessing
+from pipeline.maps.converter import MapConverter, Size, near_side
+from pipeline.maps.labels import GivenPalette
+from pipeline.maps.values import as_bytes, as_image
 from pipeline.params.metrics import WARPED_REFERENCE
+from pipeline.preprocessing import camera
 from pipeline.preprocessing.clips.given_maps.array_files import FLOAT_IMAGES
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.preprocessing.clips.scene_cuts import shot_ranges
 from pipeline.runtime import allocator
 from pipeline.runtime.prefetch import background_writer
 from pipeline.runtime.progress import notice, track_frames
+from pipeline.vision.fitting import fit_picture
 from pipeline.weights import load_once
 
 LARGE_FRAME = 4_000_000
@@ -114,23 +121,80 @@ class MapModel(Model):
             )
 
     def generate(
-        self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False, palette: str | Path = ""
+        self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False, palette: GivenPalette = ""
     ) -> Iterator[Picture]:
         if full_size:
             raise InputError(
                 f"{self.name} holds no real frames, so it has no full size: set clips.full_size, and retrain it"
             )
-        converter = self.map_converter(palette)
         parts = [*maps.values()] if isinstance(maps, Mapping) else [maps]
         if not all(isinstance(part, Sized) for part in parts):  # the next maps may not exist yet
-            return map(Stream(self.generate_frames, self.generator, converter, seed, Pace()), by_frames(maps))
-        converted = with_appearances(partial(self._convert_maps, maps, palette), self.generator, seed)
-        pace = Pace(min(map(length_hint, parts), default=0))
-        return self.generate_frames(zip(converted, repeat(False)), InferenceState(seed), pace=pace)
+            return map(self._stream(palette, seed, Pace()), by_frames(maps))
+        converter = self._scaling_converter(palette)
 
-    def stream(self, *, seed: int = 0, palette: str | Path = "", compile: bool = False) -> Stream:
-        pace = Pace(ENDLESS, compiles=compile)
-        return Stream(self.generate_frames, self.generator, self.map_converter(palette), seed, pace)
+        def convert() -> Iterator[FrameMaps]:
+            converter.reset()
+            return map(converter, by_frames(maps))
+
+        converted = with_appearances(convert, self.generator, seed)
+        pace = Pace(min(map(length_hint, parts), default=0))
+        frames = self.generate_frames(zip(converted, repeat(False)), InferenceState(seed), pace=pace)
+        return map(converter.at_given_size, frames)
+
+    def stream(self, *, seed: int = 0, palette: GivenPalette = "", compile: bool = False) -> Stream:
+        return self._stream(palette, seed, Pace(ENDLESS, compiles=compile))
+
+    def _stream(self, palette: GivenPalette, seed: int, pace: Pace) -> Stream:
+        converter = self._scaling_converter(palette)
+        return Stream(self.generate_frames, self.generator, converter, self._open_camera, seed, pace)
+
+    def _scaling_converter(self, palette: GivenPalette) -> MapConverter:
+        """Far larger maps than those of the training give streaks. A refiner scales them itself."""
+        has_refiner = isinstance(self.generator.network, RefinedGenerator)
+        trained = None if has_refiner or self.kind.shows_person else self.training_size()
+
+        def size_for(width: int, height: int) -> Size:
+            return (
+                near_side(width, height, min(trained))
+                if trained and min(trained) < min(width, height)
+                else (width, height)
+            )
+
+        return self.map_converter(palette or self.mislabelled_palette(), size_for)
+
+    def mislabelled_palette(self) -> str:
+        """Returns the name of the model's palette if it has learned from other ids under this name, or else empty text.
+
+        Older datasets may have such ids. Maps with them must not be converted.
+        """
+        palette, networks = self.kind.palette, self.folder.networks
+        if not palette or palette.name not in STREETS:
+            return ""
+        if self.folder.entry and paths.manifest(clips := paths.stage(self.name, "clips")).is_file():
+            labels = [
+                self.maps_of_clip(row["clip"]).read([0])["label"][0] for row in manifest.clips(clips)[:SAMPLE_SIZE]
+            ]
+        else:
+            labels = (
+                [*examples.ExampleMaps.load(networks).maps["label"]] if (networks / examples.FILE).is_file() else []
+            )
+        return palette.name if labels and not looks_like_street(labels, palette) else ""
+
+    def _open_camera(self) -> Callable[[Any], FrameMaps]:
+        """Returns a function that extracts the maps of the next frame of a shot, at the size that `translate` has."""
+        p = self.require_preprocessing()
+        if p.video_is_map and isinstance(self.kind.only, ExtraMapCondition):
+            return input_video.input_converter(self.kind.only, p, self.input_scale)
+        extract = camera.map_extractor(self.kind, p, self.folder.labeller, self.device)
+        size_for = cache(partial(video_maps.size_for, self.kind, p, self.full_size))
+
+        def scale_and_extract(frame: Any) -> FrameMaps:
+            rgb = p.cropped(as_bytes(as_image(frame, "rgb"), 3, "rgb"))
+            maps = extract(fit_picture(rgb, *size_for(*rgb.shape[1::-1]), self.full_size))
+            self._prepare_for_size(maps)
+            return maps
+
+        return scale_and_extract
 
     def generate_frames(
         self,

@@ -20,15 +20,17 @@ from pipeline.inference.references import GivenReference, References, by_frame
 from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import Recording, read_video
 from pipeline.maps.conditions.maps import MapKind, Maps
+from pipeline.maps.converter import MapConverter, Size
+from pipeline.maps.labels import GivenPalette
 from pipeline.params.file import load_or_released
 from pipeline.params.model_types import ModelType, require_ability
 
 if TYPE_CHECKING:
     from pipeline.inference.generator import TrainedGenerator
-    from pipeline.inference.given_maps import MapConverter
     from pipeline.inference.stream import Stream
 
-GivenMaps = Iterable[Mapping[str, np.ndarray] | np.ndarray] | Mapping[str, Iterable[np.ndarray]]
+GivenMaps = Iterable[Any] | Mapping[str, Iterable[Any]]
+"""Arrays or tensors: for each frame its only map or a dictionary, or by name the maps of all frames."""
 
 
 @dataclass(frozen=True)
@@ -91,8 +93,13 @@ class Model(ABC):
         """Returns sentences for the model card that say which of the model's files hold real pictures."""
         return []
 
+    def training_size(self) -> Size | None:
+        """Returns the width and height of the training clips, if they are known."""
+        return None
+
     def __repr__(self) -> str:
-        return f"<model {self.name}: {self.kind} to video>"
+        size = self.training_size()
+        return f"<model {self.name}: {self.kind} to video{f', trained at {size[0]}x{size[1]}' if size else ''}>"
 
     def with_reference[M: Model](self: M, reference: GivenReference, *, check: bool = True) -> M:
         """Returns a model whose videos look like this frame. It must have been trained with `new --reference`.
@@ -150,7 +157,7 @@ class Model(ABC):
 
     @abstractmethod
     def generate(
-        self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False, palette: str | Path = ""
+        self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False, palette: GivenPalette = ""
     ) -> Iterator[Picture]:
         """Yields a frame for the maps of each frame.
 
@@ -159,7 +166,7 @@ class Model(ABC):
         `maps` may also be one dictionary with the maps of all frames. Frames have the size of the maps.
         With `full_size`, they have that of the footage, which needs a model with `clips.full_size`.
         Portraits and edits always have that size.
-        `palette`: that of the labels, as for `synthesize --palette`; by default, the model's own.
+        `palette`: that of the labels, as for `synthesize --palette`, or the name of each id. By default, the model's.
         """
 
     @abstractmethod
@@ -173,18 +180,39 @@ class Model(ABC):
         """
         return None
 
-    def stream(self, *, seed: int = 0, palette: str | Path = "", compile: bool = False) -> Stream:
-        """Returns a function that takes the maps of one frame, and returns that frame. It reads nothing ahead.
+    def stream(self, *, seed: int = 0, palette: GivenPalette = "", compile: bool = False) -> Stream:
+        """Returns a function that takes the maps of one frame or {"rgb": frame}, and returns the generated frame.
 
         `palette`: see `generate`. `compile`: on a GPU, the first frame may wait minutes for the compiler.
         """
         raise InputError(f"{self.name} has no stream, which is for models of maps: call `generate` or `translate`")
 
-    def map_converter(self, palette: str | Path = "") -> MapConverter:
-        """Returns what converts the maps of users to those that the stages store."""
-        from pipeline.inference.given_maps import MapConverter  # imports torch
+    def map_converter(
+        self,
+        palette: GivenPalette = "",
+        size_for: Callable[[int, int], Size] = lambda *size: size,
+        *,
+        kind: MapKind | None = None,
+        full_size: Size | None = None,
+    ) -> MapConverter:
+        """Returns what converts the maps of users: all, or those of `kind`. See MapConverter for the arguments."""
+        from pipeline.inference.generate import require_large_enough  # imports torch
 
-        return MapConverter(self.generator, self.name, palette=str(palette or ""), min_pixels=self.min_instance_pixels)
+        def checked_size(width: int, height: int) -> Size:
+            size = size_for(width, height)
+            require_large_enough(size[::-1], self.generator, "the maps")
+            return size
+
+        preprocessing = self.folder.preprocessing(self.kind)
+        return MapConverter(
+            kind or self.kind,
+            self.name,
+            palette=palette,
+            size_for=checked_size,
+            full_size=full_size,
+            options=preprocessing.extra_map_options if preprocessing else None,
+            tracked_pixels=max(1, self.min_instance_pixels) if self.generator.mixtures else None,
+        )
 
     @property
     def min_instance_pixels(self) -> int:
@@ -192,7 +220,7 @@ class Model(ABC):
         entry = self.folder.entry
         return (entry.instances if entry else load_or_released().default_section(params.Instances)).min_pixels
 
-    def _convert_maps(self, video: GivenMaps, palette: str | Path = "") -> Iterator[dict[str, np.ndarray]]:
+    def _convert_maps(self, video: GivenMaps, palette: GivenPalette = "") -> Iterator[dict[str, np.ndarray]]:
         return map(self.map_converter(palette), by_frames(video))
 
 

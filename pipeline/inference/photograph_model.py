@@ -7,7 +7,6 @@ import numpy as np
 
 from pipeline.errors import InputError, NobodyFound
 from pipeline.inference.generate import FrameMaps
-from pipeline.inference.given_maps import MapConverter
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import StoredClip
 from pipeline.inference.photograph import Photograph, lacks_headroom
@@ -18,6 +17,8 @@ from pipeline.inference.shot_guide import MappedFrame
 from pipeline.inference.video_maps import ScaledVideo
 from pipeline.io.images.pixels import Picture
 from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.converter import MapConverter
+from pipeline.maps.labels import GivenPalette
 from pipeline.preprocessing.clips.scene_cuts import shot_ranges
 from pipeline.preprocessing.keypoint_warp import tracks
 from pipeline.preprocessing.keypoint_warp.retargeting import retargeted
@@ -43,7 +44,7 @@ class PhotographModel(MapModel):
             raise InputError(f"{self.name} needs a photograph of the person: add --reference, or call `with_reference`")
         return self._photograph
 
-    def map_converter(self, palette: str | Path = "") -> MapConverter:
+    def _scaling_converter(self, palette: GivenPalette) -> MapConverter:
         raise InputError(
             f"{self.name} needs keypoints, which drawn maps do not have: "
             "call `translate`, or give a folder of keypoint files to `vid2vid synthesize --maps`"

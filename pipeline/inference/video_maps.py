@@ -21,6 +21,7 @@ from pipeline.io.video import Video
 from pipeline.io.video.writing import checked_frames
 from pipeline.maps.conditions.maps import MapKind, Maps
 from pipeline.maps.conditions.preprocessing import CHANGED, Preprocessing
+from pipeline.maps.values import as_pictures
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import scene_cuts, transitions, trimming
 from pipeline.preprocessing.clips.changes import LONGEST
@@ -98,7 +99,7 @@ class ScaledVideo:
         return ((rgb, t in cuts) for t, rgb in enumerate(self._scaled(start), start))
 
     def _scan(self, what: str) -> Iterator[Picture]:
-        return checked_frames(track_frames(self._frames, f"finding {what}", self.num_frames))
+        return checked_frames(as_pictures(track_frames(self._frames, f"finding {what}", self.num_frames)))
 
     def _find_bars(self) -> Box | None:
         trim = trimming.find(self._scan("bars"))
@@ -120,21 +121,27 @@ class ScaledVideo:
         elif isinstance(video, Recording):
             frames = video.read(range(start, len(video)))
         else:
-            frames = islice(checked_frames(video), start, None)
+            frames = islice(checked_frames(as_pictures(video)), start, None)
         frames = map(self._crop, count(start), frames) if self._crop else frames
         for rgb in map(self._preprocessing.cropped, frames):
             size = size or self._size_for(*rgb.shape[1::-1])
             yield fit_picture(rgb, *size, self._full_size)
 
     def _size_for(self, width: int, height: int) -> tuple[int, int]:
-        p = self._preprocessing
-        if p.face_crop:
-            width, height = p.width, p.height
-        sizes = {condition.frame_size(width / height, p) for condition in self._kind}
-        if len(sizes) == 1 and not self._full_size and not p.has_footage_aspect(width, height):
-            return sizes.pop()
-        notice_crop("the video", (width, height), self._full_size or (p.width, p.height))
-        return p.width, p.height
+        return size_for(self._kind, self._preprocessing, self._full_size, width, height)
+
+
+def size_for(
+    kind: MapKind, p: Preprocessing, full_size: Sequence[int] | None, width: int, height: int
+) -> tuple[int, int]:
+    """Returns the size at which the maps of such frames are extracted."""
+    if p.face_crop:
+        width, height = p.width, p.height
+    sizes = {condition.frame_size(width / height, p) for condition in kind}
+    if len(sizes) == 1 and not full_size and not p.has_footage_aspect(width, height):
+        return sizes.pop()
+    notice_crop("the video", (width, height), full_size or (p.width, p.height))
+    return p.width, p.height
 
 
 def write_frames(
@@ -158,7 +165,9 @@ def rereadable(frames: Iterable[Picture], folder: Path) -> Iterable[Picture]:
     """Returns frames that can be read several times. Those of an iterator are kept in a file in `folder`."""
     if not isinstance(frames, Iterator):
         return frames
-    arrays.write(folder / "given.zip", {}, rgb=checked_frames(track_frames(frames, "storing the frames", None)))
+    arrays.write(
+        folder / "given.zip", {}, rgb=checked_frames(as_pictures(track_frames(frames, "storing the frames", None)))
+    )
     return arrays.reading(folder / "given.zip")["rgb"]
 
 

@@ -2,6 +2,8 @@
 
 from collections import deque
 from collections.abc import Callable
+from itertools import count
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -11,15 +13,22 @@ from pipeline.io.images.pixels import Picture
 from pipeline.maps.conditions.body_fit import add_missing_legs, body_points, find_fit
 from pipeline.maps.conditions.condition import Condition, TrainingStatistics
 from pipeline.maps.conditions.edges import EdgeCondition
+from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.maps.conditions.face import FaceCondition
+from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.labels import LabelCondition
+from pipeline.maps.conditions.maps import MapKind
 from pipeline.maps.conditions.pose import PoseCondition
 from pipeline.maps.conditions.preprocessing import Preprocessing
+from pipeline.maps.instance_tracking import InstanceTracker
 from pipeline.maps.keypoints import face_sketch, pose_map
+from pipeline.maps.labels import FORGETTING_FRAMES
 from pipeline.params.preprocessing import IRIS_WEIGHTS
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips.fit import fit
 from pipeline.preprocessing.clips.sources import SourceFrame
 from pipeline.vision.fitting import fit_picture
+from pipeline.vision.label_scaling import limit_frame, upscale_labels
 
 Camera = Callable[[Picture], tuple[dict[str, np.ndarray], Picture]]
 """Returns the maps of a picture by name, and a drawing of them. Raises InputError if it has no face or person."""
@@ -27,6 +36,40 @@ ENLARGE = 2.2
 """Side of the square around a face, divided by its width, if the model does not say it."""
 REMEMBERED = 60
 """Number of pictures from which the size of a person is estimated."""
+
+
+def map_extractor(
+    kind: MapKind, p: Preprocessing, labeller: Path, device: str
+) -> Callable[[Picture], dict[str, np.ndarray]]:
+    """Returns a function that runs the backends of the training on the next frame of a shot.
+
+    Labels get no votes of later frames, and objects are tracked without optical flow.
+    """
+    finders: dict[str, Any] = {}
+    for one in kind:
+        section = p.section(one.stage)
+        if one.shows_person or (isinstance(one, ExtraMapCondition) and not section.own_file):
+            raise InputError(f"extracting {one.title} needs later frames: call `translate`, or give a stream the maps")
+        inputs = {"segmentation_model": labeller.parent, "palette": kind.palette, "device": device}
+        finders[one.name] = backends.load(section, **inputs, min_pixels=getattr(section, "min_pixels", 0))
+    tracker, frames = InstanceTracker(), count()
+
+    def extract(rgb: Picture) -> dict[str, np.ndarray]:
+        maps: dict[str, np.ndarray] = {}
+        for one, find in zip(kind, finders.values(), strict=True):
+            if isinstance(one, LabelCondition):
+                (label,) = find.find(limit_frame(rgb, p.section(one.stage).max_side)[None])
+                maps[one.name] = upscale_labels(label, rgb.shape[:2])
+            elif isinstance(one, InstanceCondition):
+                if next(frames) % FORGETTING_FRAMES == 0:
+                    tracker.start_segment()
+                (objects,) = find(rgb[None], maps["label"][None])
+                maps[one.name] = tracker.update(objects, np.zeros((*rgb.shape[:2], 2), np.float32))
+            else:
+                maps[one.name] = one.as_read(find(rgb[None]))[0] if isinstance(one, ExtraMapCondition) else find(rgb)
+        return maps
+
+    return extract
 
 
 def camera_for(kind: Condition, preprocessing: Preprocessing, statistics: TrainingStatistics) -> Camera | None:

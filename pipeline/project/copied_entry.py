@@ -9,10 +9,10 @@ from pipeline import params, paths
 from pipeline.errors import InputError
 from pipeline.io import patterns
 from pipeline.io.annotations.instance_files import find_background_id
-from pipeline.io.annotations.street_palettes import better_palette
 from pipeline.io.images.files import group_by_folder
 from pipeline.io.palettes import class_lists
 from pipeline.io.video.files import filter_videos
+from pipeline.maps.palette_choice import LabelSample, better_palette
 from pipeline.params import yaml_file
 from pipeline.params.sources import has_stills
 from pipeline.preprocessing.clips import groups, published_splits, raw_files
@@ -64,7 +64,7 @@ def label_settings(source: params.Frames | params.Paired, palette: str) -> Chang
     if palette:
         new_settings["source"]["palette"] = palette
         class_lists.load(palette)  # raises InputError if there is none
-    elif labels and source.palette and (better := better_palette(labels, source.palette)):
+    elif labels and source.palette and (better := better_palette(LabelSample.of_files(labels), source.palette)):
         notice(f"The label images have the ids of {better}, not of {source.palette}, so source.palette is {better}.")
         new_settings["source"]["palette"] = better
     if isinstance(source, params.Paired) and labels and source.palette:

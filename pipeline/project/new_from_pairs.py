@@ -10,12 +10,13 @@ from jaxtyping import Float
 from pipeline import params, paths
 from pipeline.errors import InputError, format_names, with_unit
 from pipeline.io.images.pixels import resized
+from pipeline.maps.values import clip_stuck_pixels
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import load
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.given_maps import GivenMap
 from pipeline.preprocessing.clips.given_maps.files import find_map_files
-from pipeline.preprocessing.clips.given_maps.reading import MapFiles, clip_stuck_pixels
+from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.preprocessing.clips.sources import find_sequences
 from pipeline.preprocessing.clips.trimming import keep_frame_range
 from pipeline.project import pair_checks

@@ -10,9 +10,10 @@ import numpy as np
 from pipeline.errors import InputError, format_names
 from pipeline.io import ffmpeg_commands
 from pipeline.io.images.reading import white_level
+from pipeline.maps.values import clip_stuck_pixels
 from pipeline.preprocessing.clips import pair_offsets
 from pipeline.preprocessing.clips.given_maps import GivenMap
-from pipeline.preprocessing.clips.given_maps.reading import MapFiles, clip_stuck_pixels
+from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.runtime.progress import track
 from pipeline.vision import alignment
 

@@ -60,7 +60,7 @@ def _write_shape(name: str) -> None:
     all_params = load(paths.PARAMS)
     entry = all_params.entry(name)
     source, size = entry.source, (entry.clips.width, entry.clips.height)
-    if not isinstance(source, params.Frames | params.VideoFiles | params.Paired) or cuts_out(source):
+    if not isinstance(source, params.Frames | params.Videos | params.FaceForensics | params.Paired) or cuts_out(source):
         return
     written = all_params.as_written("clips", name)[1] or {}
     has_size = not entry.clips.has_default_size or written.keys() & {"width", "height"} or entry.clips.full_size

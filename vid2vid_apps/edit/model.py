@@ -23,6 +23,7 @@ from pipeline.io.recording import Recording
 from pipeline.io.store import Store
 from pipeline.io.video.writing import checked_frames
 from pipeline.maps.conditions.preprocessing import Preprocessing
+from pipeline.maps.labels import GivenPalette
 from pipeline.runtime.frame_lists import format_frames
 from pipeline.runtime.prefetch import background_writer
 from pipeline.runtime.progress import notice, notice_all, track
@@ -85,7 +86,7 @@ class EditModel(Model):
                 (out / f"grade_{shot.numbers[t]:04d}.cube").write_text(lut.as_cube())
 
     def generate(
-        self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False, palette: str | Path = ""
+        self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False, palette: GivenPalette = ""
     ) -> Iterator[Picture]:
         """Returns the edited frames. The maps of an edit are the frames themselves."""
         return self.translate(frame_maps["picture"] for frame_maps in self._convert_maps(maps, palette))

@@ -19,6 +19,7 @@ from pipeline.inference.model import GivenMaps
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture, resized
 from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.labels import GivenPalette
 from vid2vid_apps.place import large_frames
 from vid2vid_apps.place.detail.film import render_film
 from vid2vid_apps.place.detail.guides import SmallPlaceFrame
@@ -54,7 +55,7 @@ class PlaceModel(MapModel):
         return [f"The file `references.npz` holds photographs of {place}. Results are made of their pixels."]
 
     def generate(
-        self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False, palette: str | Path = ""
+        self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False, palette: GivenPalette = ""
     ) -> Iterator[Picture]:
         if not full_size:
             return super().generate(maps, seed=seed, palette=palette)

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable, Iterator, Mapping
 from functools import cached_property
-from pathlib import Path
 
 import numpy as np
 
@@ -13,6 +12,7 @@ from pipeline.inference.segments import report_missing
 from pipeline.io import arrays
 from pipeline.io.images.pixels import Picture
 from pipeline.maps.keypoints import face_shape
+from pipeline.maps.labels import GivenPalette
 from pipeline.preprocessing.clips import scene_cuts
 from pipeline.runtime.progress import notice, track
 from vid2vid_apps.portrait.animation import Animation
@@ -52,7 +52,7 @@ class PortraitModel(MapModel):
         )
 
     def generate(
-        self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False, palette: str | Path = ""
+        self, maps: GivenMaps, *, seed: int = 0, full_size: bool = False, palette: GivenPalette = ""
     ) -> Iterator[Picture]:
         """Yields a frame for each map.
 

@@ -3,14 +3,14 @@
 If a model sees only one map, its file or its own folder is enough.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 import numpy as np
 
 from pipeline.errors import InputError
-from pipeline.inference.input_video import fit_input, read_values
+from pipeline.inference.input_video import read_values
 from pipeline.io import folders
 from pipeline.io.file_order import sort_by_number
 from pipeline.io.images.files import IMAGES
@@ -21,9 +21,6 @@ from pipeline.maps.conditions.maps import MapKind
 from pipeline.params.extra_maps import INPUT
 from pipeline.preprocessing.clips.given_maps import array_files, finding
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles, Values
-from pipeline.runtime.progress import notice
-from pipeline.vision.boxes import Box
-from pipeline.vision.fitting import fit_map, fit_smoothly, notice_crop
 
 
 def open_maps(kind: ExtraMapCondition, given: Path, *, is_alone: bool, options: dict[str, Any]) -> MapFiles:
@@ -60,38 +57,11 @@ def _find(given: Path, name: str, *, is_alone: bool) -> list[Path]:
     return [given / file for file in names]
 
 
-def read(
-    files: MapFiles,
-    kind: ExtraMapCondition,
-    *,
-    size: Sequence[int],
-    full_size: Sequence[int] | None,
-    options: dict[str, Any],
-) -> Iterator[Values]:
-    """Yields the maps with this width and height, scaled as in training."""
-    width, height = size
-    bicubic = options.get("bicubic", False)
+def read(files: MapFiles, kind: ExtraMapCondition, options: dict[str, Any]) -> Iterator[Values]:
+    """Decodes the maps. Those of 8 bits for measured values are a control video, as exports draw it."""
     if kind.name == INPUT:
-        for values in read_values(files, kind, options):
-            notice_crop("the maps", values.shape[1::-1], size)
-            yield fit_input(values, kind, width, height, bicubic=bicubic)
+        yield from read_values(files, kind, options)
         return
     for values in files.read(range(len(files)), grey=kind.channels == 1, name=kind.name):
-        own = values.shape[1::-1]
-        if values.dtype == np.uint8 and kind.dtype != "uint8":  # a control video, as exports draw it
-            values = kind.values(values[..., : max(kind.channels, 2)] / 255)
-        elif values.dtype.kind != np.dtype(kind.dtype).kind:
-            problem = (
-                f"{files.files[0]} has {values.dtype}, but the model has learned {kind.dtype} "
-                f"from {kind.low:g} to {kind.high:g}"
-            )
-            known = values[np.isfinite(values) & (values != 0)]
-            if known.size and not ((kind.low <= known) & (known <= kind.high)).any():
-                raise InputError(f"{problem}, and no value is in that range: convert the maps to that unit")
-            notice(f"warning: {problem}: check the unit")
-        shown_as = None if own == (width, height) else full_size
-        notice_crop("the maps", own, shown_as or size)
-        if options.get("smooth") and not shown_as:
-            yield fit_smoothly(values, width, height, bicubic=bicubic)
-        else:
-            yield fit_map(values, Box(0, 0, *own), width, height, shown_as)
+        is_drawn = values.dtype == np.uint8 and kind.dtype != "uint8"
+        yield kind.values(values[..., : max(kind.channels, 2)] / 255) if is_drawn else values

@@ -1,10 +1,10 @@
 """The maps and first frames that the options of `vid2vid synthesize` name."""
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from fractions import Fraction
 from functools import partial
-from itertools import islice
+from itertools import batched, islice
 from math import ceil
 from pathlib import Path
 
@@ -15,11 +15,10 @@ from pipeline import paths
 from pipeline.commands.synthesize import extra_map_files, map_files, map_listing
 from pipeline.commands.synthesize.request import Request
 from pipeline.errors import InputError, format_names
-from pipeline.inference import examples, segments, video_maps
-from pipeline.inference.examples import ExampleMaps
+from pipeline.inference import segments, video_maps
 from pipeline.inference.first_frames import FirstFrames, SingleFrames, real_frames
 from pipeline.inference.folder import find_networks
-from pipeline.inference.generate import FrameMaps, require_suitable
+from pipeline.inference.generate import FrameMaps, with_appearances
 from pipeline.inference.generator import TrainedImageGenerator
 from pipeline.inference.map_model import MapModel
 from pipeline.inference.model import Model
@@ -29,16 +28,16 @@ from pipeline.inference.segments import InferenceState, MapStream, WorkFolder
 from pipeline.inference.shot_guide import MappedFrame
 from pipeline.io import arrays, folders, manifest
 from pipeline.io.annotations.label_files import SAMPLE_SIZE
-from pipeline.io.annotations.street_palettes import STREETS, looks_like_street
 from pipeline.io.images.files import IMAGES
+from pipeline.io.images.pixels import Picture
 from pipeline.io.recording import DEFAULT_RATE, Recording, frame_numbers
 from pipeline.io.video import Video
 from pipeline.io.video.encoding import is_own_result
 from pipeline.io.video.writing import FORMATS
 from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.maps.conditions.maps import Maps
+from pipeline.maps.label_runs import Runs, coarse
 from pipeline.preprocessing.clips import clip_table, scene_cuts, transitions
-from pipeline.preprocessing.clips.changes import LONGEST
 from pipeline.preprocessing.clips.given_maps.reading import MapFiles
 from pipeline.preprocessing.clips.sources import image_files
 from pipeline.runtime.progress import notice, track_frames
@@ -97,9 +96,9 @@ def store_whole(
         return model.find_maps(video, folder, request.face), video_maps.read_cuts(folder)
     if not request.maps:
         return _maps_of_clip(model, request.name), ()
-    maps = open_map_files(model, request, folder).store_next(folder)
+    maps = open_map_files(model, request, folder).store(folder)
     if not isinstance(model, PhotographModel):  # it draws the keypoints again, at the size of the photograph
-        warn_of_unseen_classes(model, maps)
+        warn_of_unseen_classes(model, maps.read_each_frame(range(0, len(maps), ceil(len(maps) / SAMPLE_SIZE))))
     pictures = track_frames(map(maps.picture, range(len(maps))), "finding cuts", len(maps))
     marks = transitions.mark_hard_cuts(pictures, scene_cuts.USUAL_THRESHOLD, may_be_stills=not model.kind.shows_person)
     return maps, np.flatnonzero([*marks]).tolist()
@@ -107,19 +106,22 @@ def store_whole(
 
 def _stream_map_files(model: MapModel, request: Request, work: WorkFolder) -> MapStream:
     """A resumed run converts the earlier files again, because their readers cannot be saved. That needs no network."""
+    files, unseen = open_map_files(model, request, work.empty_folder("files")), set[str]()
+
+    def watched() -> Iterator[FrameMaps]:
+        for t, maps in enumerate(files.read(work)):
+            if t % ceil(segments.SEGMENT_FRAMES / SAMPLE_SIZE) == 0:
+                unseen.update(warn_of_unseen_classes(model, [maps], unseen))
+            yield maps
 
     def convert(seed: int) -> Iterator[FrameMaps]:
-        files = open_map_files(model, request, work.empty_folder("files"))
-        state = InferenceState(seed)
-        # Cut detection reads ahead. With this offset, a conversion begins with a segment, and so in the main thread.
-        borders = range(segments.SEGMENT_FRAMES + LONGEST, files.num_frames, segments.SEGMENT_FRAMES)
-        ranges = scene_cuts.shot_ranges(borders, files.num_frames)
-        stored = (files.store_next(work.segment_folder(n, model.device), len(one)) for n, one in enumerate(ranges))
-        for frames, maps in zip(ranges, work.one_ahead(stored, model.device), strict=True):
-            require_suitable(maps, model.generator, request.name)
-            warn_of_unseen_classes(model, maps)
-            state.report_missing(maps, request.name, start=frames.start, total=files.num_frames)
-            yield from segments.read_segment(maps, range(len(maps)), model.generator, state)
+        """An encoder samples an object's appearance by its most frequent class in a segment."""
+        classes = dict[int, int]()
+        for segment in batched(watched(), segments.SEGMENT_FRAMES if model.generator.mixtures else 1, strict=False):
+            yield from with_appearances(segment.__iter__, model.generator, seed, classes)
+
+    def draw(maps: FrameMaps) -> Picture:
+        return model.kind.draw({one.name: coarse(maps[one.name]) for one in model.kind})
 
     def read_from(seed: int, start: int) -> Iterator[FrameMaps]:
         maps = convert(seed)
@@ -129,9 +131,9 @@ def _stream_map_files(model: MapModel, request: Request, work: WorkFolder) -> Ma
 
     def read(state: InferenceState) -> Iterator[MappedFrame]:
         maps, may_be_stills = partial(read_from, state.seed), not model.kind.shows_person
-        return video_maps.mark_cuts(maps, state.num_frames, model.kind.draw, may_be_stills=may_be_stills)
+        return video_maps.mark_cuts(maps, state.num_frames, draw, may_be_stills=may_be_stills)
 
-    return MapStream(open_map_files(model, request, work.empty_folder("files")).num_frames, read)
+    return MapStream(files.num_frames, read)
 
 
 def open_map_files(model: MapModel, request: Request, scratch: Path) -> map_files.MapFolder:
@@ -145,41 +147,26 @@ def open_map_files(model: MapModel, request: Request, scratch: Path) -> map_file
         request.maps,
         scratch,
         model.kind,
+        model.map_converter,
         size=model.map_size or (trained_size if request.scale_maps or is_named else None),
-        min_pixels=model.min_instance_pixels,
         trained_side=min(trained_size) if trained_size and not isinstance(model, PhotographModel) else None,
-        palette=request.palette or _mislabelled_palette(model),
+        palette=request.palette or model.mislabelled_palette(),
         full_size=model.full_size,
         options=preprocessing.extra_map_options if preprocessing else None,
         stills=request.stills,
-        tracks=bool(model.generator.mixtures),
     )
 
 
-def warn_of_unseen_classes(model: MapModel, maps: Maps) -> None:
-    """Names the classes in some frames of the maps that no training frame has."""
+def warn_of_unseen_classes(model: MapModel, frames: Iterable[FrameMaps], named: Collection[str] = ()) -> list[str]:
+    """Names and returns the classes of the frames that no training frame has, unless they are `named` already."""
     table = paths.stage(model.name, "dataset") / "train_classes.csv"
     if not (model.folder.entry and model.kind.palette and table.is_file()):
-        return
+        return []
     shares, names = clip_table.class_shares(table), model.kind.palette.names()
-    ids = np.unique(maps.read(range(0, len(maps), ceil(len(maps) / SAMPLE_SIZE)))["label"]).tolist()
-    if unseen := [names[id_] for id_ in ids if id_ in names and not shares.get(names[id_], 0)]:
+    ids = sorted({id_ for maps in frames for id_ in Runs.of(maps["label"]).values.tolist()} & names.keys())
+    if unseen := [names[id_] for id_ in ids if not (shares.get(names[id_]) or names[id_] in named)]:
         notice(f"warning: no training frame of {model.name} has these classes of the maps: {format_names(unseen)}")
-
-
-def _mislabelled_palette(model: MapModel) -> str:
-    """Returns the name of the model's palette if it has learned from other ids under this name, or else empty text.
-
-    Older datasets may have such ids. Maps with them must not be converted.
-    """
-    palette, networks = model.kind.palette, model.folder.networks
-    if not palette or palette.name not in STREETS:
-        return ""
-    if model.folder.entry and paths.manifest(clips := paths.stage(model.name, "clips")).is_file():
-        labels = [model.maps_of_clip(row["clip"]).read([0])["label"][0] for row in manifest.clips(clips)[:SAMPLE_SIZE]]
-    else:
-        labels = [*ExampleMaps.load(networks).maps["label"]] if (networks / examples.FILE).is_file() else []
-    return palette.name if labels and not looks_like_street(labels, palette) else ""
+    return unseen
 
 
 def _maps_of_clip(model: MapModel, clip: str) -> Maps:

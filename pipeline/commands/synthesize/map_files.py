@@ -1,9 +1,9 @@
-"""Converts the files of `synthesize --maps` to the format of the stages."""
+"""Decodes the files of `synthesize --maps`, and passes them to the converter."""
 
-from collections.abc import Iterator
-from contextlib import suppress
-from dataclasses import replace
-from itertools import islice
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+from copy import copy
+from itertools import islice, repeat
 from pathlib import Path
 from typing import Any
 
@@ -11,12 +11,12 @@ import numpy as np
 
 from pipeline import params
 from pipeline.commands.synthesize import extra_map_files
-from pipeline.commands.synthesize.label_conversion import choose_palette
-from pipeline.commands.synthesize.map_listing import IMAGE_FOLDERS, Files, list_files, unpack_saved
+from pipeline.commands.synthesize.map_listing import IMAGE_FOLDERS, list_files, unpack_saved
 from pipeline.commands.synthesize.request import ADD_STILLS
 from pipeline.context import StageContext
-from pipeline.errors import InputError
-from pipeline.inference.given_maps import LabelConverter, RegionTracker
+from pipeline.errors import InputError, MixedSizes
+from pipeline.inference.generate import FrameMaps
+from pipeline.inference.segments import InferenceState, WorkFolder
 from pipeline.io import arrays
 from pipeline.io.annotations.instance_files import NO_OBJECT, InstanceImages, find_background_id
 from pipeline.io.annotations.label_files import MODES, MOST_OBJECTS, LabelImages
@@ -25,81 +25,80 @@ from pipeline.io.video import Video
 from pipeline.maps.conditions.edges import EdgeCondition
 from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.maps.conditions.face import FaceCondition
-from pipeline.maps.conditions.instances import InstanceCondition
+from pipeline.maps.conditions.labels import LabelCondition
 from pipeline.maps.conditions.maps import MapKind, Maps
+from pipeline.maps.conditions.pose import PoseCondition
+from pipeline.maps.converter import LEAST_EDGE, MapConverter, Size, near_side
+from pipeline.maps.labels import GivenPalette
+from pipeline.maps.palette_choice import LabelSample, choose_palette
 from pipeline.preprocessing import edges, extra_maps
 from pipeline.preprocessing.clips import clip_files
 from pipeline.preprocessing.clips.fit import fit
-from pipeline.preprocessing.clips.given_maps.reading import MapFiles
-from pipeline.preprocessing.clips.sources import Footage, SourceFrame, SourceSequence, image_files
+from pipeline.preprocessing.clips.sources import SourceSequence, image_files
 from pipeline.preprocessing.clips.sources.sequence_parameters import SequenceParameters
+from pipeline.runtime.prefetch import map_in_threads
 from pipeline.runtime.progress import notice, track
 from pipeline.training.augmentation import borders
 from pipeline.vision.boxes import Box
-from pipeline.vision.fitting import SAME_ASPECT, cropped_share, fit_picture, notice_crop
+from pipeline.vision.fitting import SAME_ASPECT, cropped_share, notice_crop
 
-FIELDS = {
-    "labels": "label",
-    "instances": "instance",
-    "landmarks": "landmarks",
-    "irises": "irises",
-    "densepose": "iuv",
-    "openpose": "keypoints",
+FOLDERS: dict[type, tuple[str, ...]] = {
+    LabelCondition: ("labels",),
+    EdgeCondition: ("edges", "labels"),
+    FaceCondition: ("landmarks",),
+    PoseCondition: ("openpose", "densepose"),
 }
+"""Each kind of map needs one of these folders."""
+KEYPOINT_FIELDS = {"landmarks": "landmarks", "irises": "irises", "densepose": "iuv", "openpose": "keypoints"}
 """Folder -> field of SourceFrame."""
+KEYPOINT_FRAMES = 16
+"""The maps of this many frames are drawn from their keypoints at once."""
+DECODERS = 4
+"""Threads. A PNG file of 2048x1024 takes longer to decode than a GPU takes to generate its frame."""
 
 STILL_FRAMES = 50
 """The video of a single map has this many frames."""
 STILL_RATE = 25.0
 """In frames per second: the rate of that video, unless another is given."""
 
-FAR_SIZE = 1.5
-"""Maps that are this many times as large or as small as those of the training give worse frames."""
-
-LEAST_EDGE = 32
-"""Thin lines become grey when they are scaled down. Brighter pixels than this are a line."""
-
 
 class MapFolder:
-    """Converts the files of a folder to the format of the stages, some frames at a time."""
-
     def __init__(
         self,
         folder: Path,
         scratch: Path,
         trained_on: MapKind,
+        new_converter: Callable[..., MapConverter],
         *,
-        size: tuple[int, int] | None,
-        min_pixels: int,
+        size: Size | None = None,
         trained_side: int | None = None,
         palette: str = "",
-        full_size: tuple[int, int] | None = None,
+        full_size: Size | None = None,
         options: dict[str, dict[str, Any]] | None = None,
         stills: bool = False,
-        tracks: bool = True,
     ) -> None:
         """Finds the files of each conditioning map in `folder`.
 
         `scratch`: a folder for temporary files. `trained_on`: the maps that the generator needs.
-        Without instance files, each connected region of at least `min_pixels` in a countable class becomes an instance.
+        `new_converter` is `Model.map_converter`.
         `size`: width and height to scale the maps to; None = their own size, unless their shorter side is far from
         `trained_side`.
         `palette`: that of the label images; by default the model's, unless they only look like a street in another.
         `full_size`: see `clips.full_size`. `options`: those of the backend of each extra map.
-        `stills`: whether the maps are read with `store_still`. `tracks`: see RegionTracker.
+        `stills`: whether the maps are read with `store_still`.
         """
         extra = [condition for condition in trained_on if isinstance(condition, ExtraMapCondition)]
         if extra and folder.is_file() and not trained_on.only:
             raise InputError(f"{folder}: the model needs {' and '.join(trained_on.names())}: give a folder with all")
-        self._kind = MapKind(*(condition for condition in trained_on if condition not in extra))
-        self._folder, self._min_pixels, self._tracks = folder, min_pixels, tracks
+        built_in = MapKind(*(condition for condition in trained_on if condition not in extra))
+        self._folder, self._kind, self._new_converter = folder, trained_on, new_converter
         self._wanted_size, self._trained_side, self._full_size = size, trained_side, full_size
         self._reported_crops: set[bool] = set()
         self._options = {kind: (options or {}).get(kind.name, {}) for kind in extra}
         self._edge_video = Video(folder) if extra_map_files.is_edge_video(folder, trained_on) else None
-        self._listed = list_files(folder, self._kind) if self._kind.conditions and self._edge_video is None else {}
-        self._files = unpack_saved(self._listed, self._kind, scratch)
-        self._prepare_readers(palette, stills=stills)
+        self._listed = list_files(folder, built_in) if built_in.conditions and self._edge_video is None else {}
+        self._files = unpack_saved(self._listed, built_in, scratch)
+        self._prepare_decoders(palette, stills=stills)
         if folder.is_file() and not stills:
             self._files = {kind: paths * STILL_FRAMES for kind, paths in self._files.items()}
         self.num_frames = max(map(len, self._files.values()), default=len(self._edge_video or ()))
@@ -111,8 +110,6 @@ class MapFolder:
             if self.num_frames not in (0, len(files)):
                 raise InputError(f"{folder}: has {len(files)} {kind.title}, but {self.num_frames} of the other maps")
             self.num_frames = len(files)
-        if not stills:
-            self._open(self._files, self._extra_files)
 
     def files_of_each_map(self) -> list[list[Path]]:
         if self._edge_video:
@@ -129,121 +126,137 @@ class MapFolder:
 
     def store_still(self, out: Path, number: int) -> Maps:
         """Writes one map, independently of the others, below the empty folder `out`."""
-        extra = {
+        still = copy(self)
+        still._files, still.num_frames = {name: [paths[number]] for name, paths in self._files.items()}, 1
+        still._extra_files = {
             kind: extra_map_files.open_maps(kind, maps.files[number], is_alone=True, options=self._options[kind])
             for kind, maps in self._extra_files.items()
         }
-        self._open({name: [paths[number]] for name, paths in self._files.items()}, extra)
-        return self.store_next(out)
+        return still.store(out)
 
-    def store_next(self, out: Path, num_frames: int | None = None) -> Maps:
-        """Writes the next frames, by default all, below the empty folder `out`."""
-        clip = out / "clip"
-        if self._files:
-            frames = islice(self._footage.frames, num_frames)
-            try:
-                clip_files.write(frames, clip, self._footage, made_by={"width": self._size[0], "height": self._size[1]})
-            except image_files.MixedSizes as error:
-                raise image_files.MixedSizes(f"{error}: {ADD_STILLS}") from None
-            self._write_instances(clip)
-            self._write_edges(clip, out, num_frames)
-        clip.mkdir(exist_ok=True)
-        if self._edge_video:
-            arrays.write(clip / "edges.zip", {}, edge=islice(self._drawings, num_frames))
-        for name, maps in self._extra.items():
-            extra_maps.write(clip, name, islice(maps, num_frames), {})
-        return Maps.in_folder(clip, self._extra)
+    def store(self, out: Path) -> Maps:
+        """Writes all frames below the empty folder `out`, in the format of the stages."""
+        if self._kind.shows_person:
+            self._keypoint_writer()(out, self.num_frames)
+        (clip := out / "clip").mkdir(exist_ok=True)
+        for one in (one for one in self._kind if not one.shows_person):
+            frames = (maps[one.name] for maps in self._converted())
+            if isinstance(one, ExtraMapCondition):
+                extra_maps.write(clip, one.name, frames, {})
+            else:
+                arrays.write(clip / f"{one.stage}.zip", one.description(), **{one.name: frames})
+        return Maps.in_folder(clip, (kind.name for kind in self._extra_files))
 
-    def _prepare_readers(self, palette: str, *, stills: bool) -> None:
+    def read(self, work: WorkFolder) -> Iterator[FrameMaps]:
+        """Yields the maps of each frame."""
+        drawn = self._drawn_keypoints(work) if self._kind.shows_person else repeat({})
+        for maps, keypoints in zip(self._converted(), drawn, strict=False):
+            yield {one.name: (maps | keypoints)[one.name] for one in self._kind}
+
+    def _prepare_decoders(self, palette: str, *, stills: bool) -> None:
         """Decides once for all files how they store classes and instances."""
+        for one in self._kind:
+            if (folders := FOLDERS.get(type(one))) and not self._edge_video and self._files.keys().isdisjoint(folders):
+                raise InputError(f"{self._folder}: the model needs {one.title}: put them into {folders[0]}/")
         labels, instances = ([*map(Path, self._files.get(name, []))] for name in ("labels", "instances"))
-        self._zero_is_object = find_background_id(instances, 0) == NO_OBJECT
+        zero_is_object = find_background_id(instances, 0) == NO_OBJECT
+        self._decoders: dict[str, Callable[[Path], np.ndarray]] = {
+            "instance": InstanceImages(instances, zero_is_object).decode,
+            "edge": _read_drawing,
+        }
+        self._palette: GivenPalette = ""
         if labels and (own := self._kind.palette):
             are_unpacked = self._files["labels"] != self._listed["labels"]
             if stills:  # a bad file must not hide the palette of the others
                 labels = [*filter(_is_exact_image, track(labels, "checking the maps", len(labels)))] or labels
-            given = own if are_unpacked else choose_palette(labels, own, palette)
-            self._labels, self._converter = LabelImages(labels, given), LabelConverter(given, own)
-        if labels and self._kind.has(EdgeCondition) and self._files.keys().isdisjoint({"edges", "landmarks"}):
+            self._palette = own if are_unpacked else choose_palette(LabelSample.of_files(labels), own, palette)
+            self._decoders["label"] = LabelImages(labels, self._palette).decode
+        self._lacks_edges = bool(labels) and self._kind.has(EdgeCondition) and "edges" not in self._files
+        if self._lacks_edges:
             notice(
                 f"{self._folder} has no edges, so the borders of the classes are used: the video will have less detail"
             )
 
-    def _open(self, files: Files, extra: dict[ExtraMapCondition, MapFiles]) -> None:
-        """Starts a video of these files."""
-        palette = self._kind.palette
-        self._regions = RegionTracker(palette, self._min_pixels, tracks=self._tracks) if palette else None
-        size = self._open_images(files) if files else None
-        if video := self._edge_video:
-            size = size or self._size_for(*video.size)
-            notice_crop("the maps", video.size, size)
-            self._drawings: Iterator[np.ndarray] = (_lines(rgb, size or video.size) for rgb in video)
-        self._extra: dict[str, Iterator[np.ndarray]] = {}
-        for kind, maps in extra.items():
-            size = size or self._size_for(*next(maps.read([0], grey=False, name=kind.name)).shape[1::-1])
-            self._extra[kind.name] = extra_map_files.read(
-                maps, kind, size=size, full_size=self._full_size, options=self._options[kind]
-            )
+    def _converted(self) -> Iterator[FrameMaps]:
+        """Yields the maps of each frame, except for those that are drawn from keypoints."""
+        given = [one for one in self._kind if not (one.shows_person or (self._lacks_edges and one.name == "edge"))]
+        if not given:
+            yield from repeat({}, self.num_frames)
+            return
+        names = (one.name for one in given if one.name in self._decoders)
+        images = {name: self._files[f"{name}s"] for name in names if f"{name}s" in self._files}
+        videos = {
+            one.name: extra_map_files.read(maps, one, self._options[one]) for one, maps in self._extra_files.items()
+        }
+        videos |= {"edge": map(_lines, self._edge_video)} if self._edge_video else {}
 
-    def _size_for(self, width: int, height: int) -> tuple[int, int]:
-        scale = self._trained_side / min(width, height) if self._trained_side else 1
-        if self._wanted_size or 1 / FAR_SIZE < scale < FAR_SIZE:
-            return self._wanted_size or (width, height)
-        notice(f"The maps are scaled to a shorter side of {self._trained_side} pixels, as in the training")
-        return round(width * scale), round(height * scale)
+        def decode(t: int) -> FrameMaps:
+            return {name: self._decoders[name](Path(files[t])) for name, files in images.items()}
 
-    def _open_images(self, files: Files) -> tuple[int, int]:
-        """Opens all but the extra maps. Returns their size after scaling."""
+        first = self.files_of_each_map()[0]
+        convert = self._new_converter(self._palette, self._size_for, kind=MapKind(*given), full_size=self._full_size)
+        for t, decoded in enumerate(map_in_threads(decode, range(self.num_frames), DECODERS)):
+            decoded |= {name: next(frames) for name, frames in videos.items()}
+            source = next(iter(images.values()))[t] if images else f"frame {t} of {first[0]}"
+            with _advising_stills():
+                maps = convert(decoded, source)
+            yield maps | {"edge": borders(maps["label"])[..., None] * np.uint8(255)} if self._lacks_edges else maps
+
+    def _size_for(self, width: int, height: int) -> Size:
+        if "images" in self._files:  # all maps get the size of the frames
+            width, height = read_size(Path(self._files["images"][0]))
+        if not self._wanted_size:
+            return near_side(width, height, self._trained_side) if self._trained_side else (width, height)
+        own, size = (width, height), self._wanted_size
+        is_cropped = cropped_share(own, self._full_size or size) > SAME_ASPECT
+        if size != own and is_cropped not in self._reported_crops:  # stills have many sizes
+            scaling = f"from {width}x{height} to {size[0]}x{size[1]}"
+            notice(f"{self._folder}: the maps are scaled {scaling}, as in the training")
+            notice_crop("the maps", own, self._full_size or size)
+            self._reported_crops.add(is_cropped)
+        return size
+
+    def _drawn_keypoints(self, work: WorkFolder) -> Iterator[FrameMaps]:
+        write, state = self._keypoint_writer(), InferenceState(0)
+        for start in range(0, self.num_frames, KEYPOINT_FRAMES):
+            maps = write(work.empty_folder("keypoints"), KEYPOINT_FRAMES)
+            state.report_missing(maps, str(self._folder), start=start, total=self.num_frames)
+            yield from maps.read_each_frame(range(len(maps)), state.held)
+
+    def _keypoint_writer(self) -> Callable[[Path, int], Maps]:
+        """Returns a function that stores this many further frames below a folder, as if the files were raw data."""
+        files = self._files
         images = next(files[name] for name in IMAGE_FOLDERS if name in files)  # without images/, maps stand in
         own = read_size(Path(images[0]))
-        self._size = width, height = self._size_for(*own)
-        shown_as = self._full_size if self._size != own else None  # maps of the size of the clips are squeezed already
-        is_cropped = cropped_share(own, shown_as or self._size) > SAME_ASPECT
-        if self._wanted_size not in (None, own) and is_cropped not in self._reported_crops:  # stills have many sizes
-            notice(
-                f"{self._folder}: the maps are scaled from {own[0]}x{own[1]} to {width}x{height}, as in the training"
-            )
-            notice_crop("the maps", own, shown_as or self._size)
-            self._reported_crops.add(is_cropped)
-        footage = self._open_as_footage(images, files)
-        frames = (fit(frame, Box(0, 0, *frame.rgb.shape[1::-1]), width, height, shown_as) for frame in footage.frames)
-        converted = map(self._convert_labels, frames, files["labels"]) if "labels" in files else frames
-        self._footage = replace(footage, frames=converted, palette=self._kind.palette)
-        self._drawings = _read_drawings(files.get("edges", []), self._size, shown_as)
-        return self._size
-
-    def _convert_labels(self, frame: SourceFrame, file: str) -> SourceFrame:
-        assert frame.label is not None
-        label, instance = self._converter.convert(frame.label, frame.instance, file)
-        return replace(frame, label=label, instance=instance)
-
-    def _open_as_footage(self, images: list[str], files: Files) -> Footage:
-        """Reads the files as if they were raw data."""
-        truth = {field: dict(enumerate(files[name])) for name, field in FIELDS.items() if name in files}
+        width, height = self._size_for(*own)
+        shown_as = None if own == (width, height) else self._full_size  # maps of the clips' size are squeezed already
+        truth = {field: dict(enumerate(files[name])) for name, field in KEYPOINT_FIELDS.items() if name in files}
         parameters: SequenceParameters = {"palette": None, "frames_per_second": "1/1"}
-        instances = InstanceImages([*map(Path, files.get("instances", []))], zero_is_object=self._zero_is_object)
-        readers = {"instance": instances.read} | ({"label": self._labels.read} if "labels" in files else {})
-        return image_files.open_images(
-            SourceSequence("maps", "maps", tuple(images), parameters, truth), Path(), readers
-        )
+        footage = image_files.open_images(SourceSequence("maps", "maps", tuple(images), parameters, truth), Path())
+        frames = (fit(frame, Box(0, 0, *frame.rgb.shape[1::-1]), width, height, shown_as) for frame in footage.frames)
+        options = {"irises": FaceCondition(irises=True) in self._kind}
+        sketches = params.Edges(backend="face_sketch_given", options=options, carry=0, missing="cut", smooth=0.0)
 
-    def _write_instances(self, clip: Path) -> None:
-        files = self._files
-        if self._regions and self._kind.has(InstanceCondition) and "labels" in files and "instances" not in files:
-            labels = arrays.reading(clip / "segmentation.zip")["label"]
-            arrays.write(clip / "instances.zip", {}, instance=map(self._regions.instances, labels))
+        def write(out: Path, num_frames: int) -> Maps:
+            with _advising_stills():
+                clip_files.write(islice(frames, num_frames), out / "clip", footage, {"width": width, "height": height})
+            if "landmarks" in files:
+                edges.run_clip(out / "clip", sketches, StageContext(out))
+                (out / "edges.zip").replace(out / "clip/edges.zip")
+            maps, needed = Maps.in_folder(out / "clip"), MapKind(*(one for one in self._kind if one.shows_person))
+            if maps.kind != needed:
+                raise InputError(f"{self._folder}: the maps are {maps.kind}, but the generator was trained on {needed}")
+            return maps
 
-    def _write_edges(self, clip: Path, scratch: Path, num_frames: int | None) -> None:
-        if "landmarks" in self._files:
-            options = {"irises": FaceCondition(irises=True) in self._kind}
-            p = params.Edges(backend="face_sketch_given", options=options, carry=0, missing="cut", smooth=0.0)
-            edges.run_clip(clip, p, StageContext(scratch))
-            (scratch / "edges.zip").replace(clip / "edges.zip")
-        elif "edges" in self._files:
-            arrays.write(clip / "edges.zip", {}, edge=islice(self._drawings, num_frames))
-        elif "labels" in self._files and self._kind.has(EdgeCondition):
-            labels = arrays.reading(clip / "segmentation.zip")["label"]
-            arrays.write(clip / "edges.zip", {}, edge=(borders(label)[..., None] * np.uint8(255) for label in labels))
+        return write
+
+
+@contextmanager
+def _advising_stills() -> Iterator[None]:
+    try:
+        yield
+    except MixedSizes as error:
+        raise MixedSizes(f"{error}: {ADD_STILLS}") from None
 
 
 def _is_exact_image(file: Path) -> bool:
@@ -252,17 +265,12 @@ def _is_exact_image(file: Path) -> bool:
     return False
 
 
-def _read_drawings(files: list[str], size: tuple[int, int], shown_as: tuple[int, int] | None) -> Iterator[np.ndarray]:
-    """Yields the lines of each drawing, scaled to `size`."""
-    for file, rgb in zip(files, image_files.read_images(Path(), files), strict=True):
-        yield _lines(rgb, size, shown_as, alpha=read_layer(Path(file))[1])
+def _read_drawing(file: Path) -> np.ndarray:
+    return _lines(next(image_files.read_images(Path(), [str(file)])), read_layer(file)[1])
 
 
-def _lines(
-    rgb: np.ndarray, size: tuple[int, int], shown_as: tuple[int, int] | None = None, *, alpha: np.ndarray | None = None
-) -> np.ndarray:
-    is_line = fit_picture(_light_on_black(rgb, alpha), *size, shown_as)[..., :1] > LEAST_EDGE
-    return np.where(is_line, 255, 0).astype(np.uint8)
+def _lines(rgb: np.ndarray, alpha: np.ndarray | None = None) -> np.ndarray:
+    return (_light_on_black(rgb, alpha)[..., 0] > LEAST_EDGE) * np.uint8(255)
 
 
 def _light_on_black(rgb: np.ndarray, alpha: np.ndarray | None) -> np.ndarray:

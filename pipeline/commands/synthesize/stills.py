@@ -25,7 +25,7 @@ def run(model: MapModel, request: Request) -> None:
         for number, file in enumerate(track(files, "generating", len(files))):
             try:
                 maps = folder.store_still(work.empty_folder("still"), number)
-                input_maps.warn_of_unseen_classes(model, maps)
+                input_maps.warn_of_unseen_classes(model, maps.read_each_frame(range(1)))
                 _write_images(model, request, maps=maps, file=file)
             except InputError as error:
                 notice(f"warning: {error}")

@@ -199,7 +199,7 @@ def _page_predictions(table: pd.DataFrame) -> dict[str, Any]:
     frames = [n for n in prediction_scores.FRAMES if f"psnr_{n}" in table]
     rows = []
     for n in frames:
-        for row in _rows(table.rename(columns=lambda name, n=n: re.sub(rf"_{n}(?!\d)", "", name))):
+        for row in _rows(table.rename(columns={name: re.sub(rf"_{n}(?!\d)", "", name) for name in table.columns})):
             assert row.metric
             sentence = PREDICTED_MIOU if row.metric.key == "miou" else row.metric.sentence
             metric = replace(row.metric, label=f"{row.metric.label} of frame {n}", sentence=sentence * (n == frames[0]))

@@ -11,7 +11,7 @@ from jaxtyping import UInt8, UInt16
 
 from pipeline.errors import InputError
 from pipeline.io.annotations.label_files import sample_files
-from pipeline.io.images import read_exact
+from pipeline.io.images import read_exact, read_mode
 
 RULE = "an instance image has one channel of 8 or 16 bits with the ids of objects, and no colours"
 
@@ -44,6 +44,12 @@ class InstanceImages:
         if not self.exact and self._has_cityscapes_ids:
             return np.where(ids < FIRST_OBJECT, np.uint16(0), ids)
         return ids
+
+    def decode(self, path: Path) -> np.ndarray:
+        """Does what `read` does, but returns the channels of a coloured image, such as one of an instance camera."""
+        if read_mode(path) in ("RGB", "RGBA"):
+            return np.asarray(read_exact(path, ("RGB", "RGBA"), RULE))
+        return self.read(path)
 
     @cached_property
     def _has_cityscapes_ids(self) -> bool:

@@ -18,7 +18,8 @@ from jaxtyping import UInt8
 from PIL import Image
 
 from pipeline.errors import InputError
-from pipeline.io.images import read_exact, read_mode
+from pipeline.io.images import is_deep, read_exact, read_mode
+from pipeline.io.images.deep import read_16_bits
 from pipeline.io.images.files import GIF
 from pipeline.io.palettes import VOID, Palette
 from pipeline.io.palettes.colours import voc_colour
@@ -77,6 +78,18 @@ class LabelImages:
             return self._labels_of_colours(image, path)
         ids = self._ids(image, path)
         return ids if ids.min() == VOID else self.palette.store_labels(ids, str(path), self.new_ids)
+
+    def decode(self, path: Path) -> np.ndarray:
+        """Returns the values of the pixels. Of a colour table, it returns what shows the classes."""
+        image = _open(path, "RGBA")
+        if image.mode in ("RGB", "RGBA"):
+            deep = read_16_bits(path) if is_deep(path) else None
+            return np.asarray(image) if deep is None else deep
+        if image.mode == "P" and _is_gif(path):
+            return self.read(path)
+        if image.mode == "P" and self.coding == "colour":
+            return np.asarray(image.convert("RGB"))
+        return self._ids(image, path) if image.mode in ("1", "P") else np.asarray(image)
 
     @cached_property
     def coding(self) -> str:
@@ -147,11 +160,6 @@ class LabelImages:
     def unknown_colours(self) -> set[Colour]:
         """Colours in some of the images that the palette does not have."""
         return {colour for _, colour in self._entries} - {c.colour for c in self.palette.classes} - {BLACK}
-
-    @property
-    def have_colours_of_classes(self) -> bool:
-        """Whether the images are drawn in the colours of the palette. False if only their ids fit it."""
-        return bool({colour for _, colour in self._entries} - {BLACK}) and not self.unknown_colours
 
     @cached_property
     def _entries(self) -> set[tuple[int, Colour]]:
@@ -227,9 +235,9 @@ class LabelImages:
         return all(read_mode(path) == "1" for path in self.files)
 
 
-def sample_files(files: Sequence[Path]) -> Sequence[Path]:
-    """Returns at most SAMPLE_SIZE of the files, evenly spread."""
-    return files[:: ceil(len(files) / SAMPLE_SIZE) or 1]
+def sample_files(files: Sequence[Path], most: int = SAMPLE_SIZE) -> Sequence[Path]:
+    """Returns some of the files, evenly spread."""
+    return files[:: ceil(len(files) / most) or 1]
 
 
 def _open(path: Path, *more_modes: str) -> Image.Image:

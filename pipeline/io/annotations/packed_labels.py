@@ -16,6 +16,10 @@ from pipeline.io.palettes import VOID
 CHANNELS = ("red", "green", "blue", "alpha")
 LARGEST = 2**16 - 1
 NO_OBJECT = -1
+DIVISORS = (10_000, 1000, 256, 100)
+"""Datasets store class * divisor + number with these."""
+SMALL_IDS = 64
+"""Values below this look like ids. Colours have larger values."""
 
 Labels = tuple[UInt8[np.ndarray, "h w"], UInt16[np.ndarray, "h w"] | None]
 """The class ids, and the ids of the objects if the files have any."""
@@ -109,3 +113,22 @@ def unpack(
     for channel in packing.objects:
         numbers = (numbers << 8 * values.itemsize) + values[..., CHANNELS.index(channel)]
     return value, np.where(numbers >= packing.first_object, numbers, NO_OBJECT)
+
+
+def guess_divisor(values: list[int], small: set[int]) -> params.Packing | None:
+    """Returns the packing in which the values are class * divisor + number, or None if no divisor fits.
+
+    Objects count from 0 or 1, so the right divisor leaves small remainders. `small`: the values below 255.
+    """
+    for divisor in DIVISORS:
+        classes, numbers = np.divmod(values, divisor)
+        starts = [numbers[classes == id_].min() for id_ in np.unique(classes)]
+        # With a small divisor, they may be ids above 255. Then the smaller ids reach up to them.
+        are_counted = (
+            min(starts) < SMALL_IDS if divisor >= 1000 else max(starts) <= 1 and max(small, default=0) < divisor / 2
+        )
+        if classes.min() > 0 and classes.max() <= VOID and are_counted and numbers.max() < min(divisor / 2, 1000):
+            num_areas = len({*classes} - {*classes[numbers > 0]})
+            are_of_class_0 = small == {*range(1, len(small) + 1)}
+            return params.Packing(classes="grey", divisor=divisor, divide_all=num_areas > 1 and are_of_class_0)
+    return None

@@ -18,12 +18,9 @@ from pipeline.maps.conditions.condition import Condition, FileFormat
 from pipeline.maps.conditions.transform import Frames, Transform
 from pipeline.maps.keypoints.pose_map import NOTHING, DroppedBodyParts
 from pipeline.params.extra_maps import INPUT
-from pipeline.runtime.progress import notice
 
 FILE = "map.json"
 """Beside the clips of a map: the fields of `ExtraMapCondition`."""
-MANY_CLIPPED = 0.05
-"""A share of the pixels. A small object that is hotter than any in the training data does not spoil a frame."""
 
 
 @dataclass(frozen=True)
@@ -124,7 +121,11 @@ class ExtraMapCondition(Condition):
         return [cls(**description[key]) for key in sorted(description) if key.startswith("extra_maps/")]
 
     def read(self, file: arrays.ArrayFile, frames: Sequence[int], dropped: DroppedBodyParts = NOTHING) -> np.ndarray:
-        values = file[self.name].take(frames).astype(np.float32, copy=False)
+        return self.as_read(file[self.name].take(frames))
+
+    def as_read(self, stored: np.ndarray) -> np.ndarray:
+        """Converts the stored values of some frames."""
+        values = stored.astype(np.float32, copy=False)
         if self.reverse:  # a frame without a map may be stored as zeros, which would be white
             return np.where(values.any(axis=(1, 2, 3), keepdims=True), values, np.nan)
         return values
@@ -144,20 +145,6 @@ class ExtraMapCondition(Condition):
         dark, bright = self._ends
         is_brighter = values < dark if self.reverse else values > dark
         return ((where(is_brighter, values, dark) - dark) / (bright - dark)).clip(0, 1)
-
-    def warn_if_clipped(self, values: np.ndarray, t: int) -> bool:
-        """Warns, and returns True, if frame `t` of an input has many pixels outside the range of the training data."""
-        if self.name != INPUT or self.dtype == "uint8":
-            return False
-        margin = (self.high - self.low) / 100  # interpolation and sensor noise exceed the range slightly
-        share = float(((values < self.low - margin) | (values > self.high + margin)).mean())
-        if share > MANY_CLIPPED:
-            notice(
-                f"warning: frame {t} of the input has values from {np.nanmin(values):g} to {np.nanmax(values):g}, "
-                f"but the model was trained on {self.low:g} to {self.high:g}, so {share:.0%} of its pixels are "
-                "clipped: shift the input into that range, or add such recordings to the training data"
-            )
-        return share > MANY_CLIPPED
 
     def values(self, levels: np.ndarray) -> np.ndarray:
         """Turns levels from 0 to 1 back into values: the reverse of `levels`."""

@@ -79,7 +79,9 @@ def without_bars(
     return {name: found.get(name) or mode(by_size[size] or [size]) for name, size in sizes.items()}
 
 
-def estimate_size(source: params.Frames | params.VideoFiles | params.Paired) -> tuple[int, int] | None:
+def estimate_size(
+    source: params.Frames | params.Videos | params.FaceForensics | params.Paired,
+) -> tuple[int, int] | None:
     """Returns the usual width and height of the footage, from headers. None if there is no readable footage."""
     path = paths.raw(source.path)
     root, sequences = raw_files.root(path), find_sequences(source, raw_files.names(path))

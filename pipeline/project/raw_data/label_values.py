@@ -11,19 +11,15 @@ import numpy as np
 from pipeline import params
 from pipeline.errors import BadFootage, InputError
 from pipeline.io.annotations.label_files import ADVICE, MODES, MOST_OBJECTS, RULE
-from pipeline.io.annotations.packed_labels import CHANNELS, LARGEST
+from pipeline.io.annotations.packed_labels import CHANNELS, LARGEST, SMALL_IDS, guess_divisor
 from pipeline.io.images import is_deep, read_exact
 from pipeline.io.images.deep import read_16_bits
 from pipeline.io.palettes import VOID
 from pipeline.project import machine
 from pipeline.runtime.progress import track
 
-DIVISORS = (10_000, 1000, 256, 100)
-"""Datasets store class * divisor + number with these."""
 MANY_FILES = 200
 """With more, the progress is shown."""
-SMALL_IDS = 64
-"""Values below this look like ids. Colours have larger values."""
 MANY_IDS = 5
 """A channel with at least this many ids, all below SMALL_IDS, has classes."""
 
@@ -110,29 +106,10 @@ def guess_packing(labels: LabelSurvey) -> params.Packing | None:
     if are_grey and not has_tables and labels.has_areas and {value[0] for value in labels.values} == {0, VOID}:
         return params.Packing(classes="mask")
     if large := [value for value in labels.greys if VOID < value != LARGEST]:
-        return _guess_divisor(large, {value for value in labels.greys if 0 < value < VOID})
+        return guess_divisor(large, {value for value in labels.greys if 0 < value < VOID})
     if are_grey or not any(len(value) == len(CHANNELS) for value in labels.values):
         return None
     return _guess_channels(np.array([value[: len(CHANNELS)] for value in labels.values if len(value) > 1]))
-
-
-def _guess_divisor(values: list[int], small: set[int]) -> params.Packing | None:
-    """Returns the packing in which the values are class * divisor + number, or None if no divisor fits.
-
-    Objects count from 0 or 1, so the right divisor leaves small remainders. `small`: the values below 255.
-    """
-    for divisor in DIVISORS:
-        classes, numbers = np.divmod(values, divisor)
-        starts = [numbers[classes == id_].min() for id_ in np.unique(classes)]
-        # With a small divisor, they may be ids above 255. Then the smaller ids reach up to them.
-        are_counted = (
-            min(starts) < SMALL_IDS if divisor >= 1000 else max(starts) <= 1 and max(small, default=0) < divisor / 2
-        )
-        if classes.min() > 0 and classes.max() <= VOID and are_counted and numbers.max() < min(divisor / 2, 1000):
-            num_areas = len({*classes} - {*classes[numbers > 0]})
-            are_of_class_0 = small == {*range(1, len(small) + 1)}
-            return params.Packing(classes="grey", divisor=divisor, divide_all=num_areas > 1 and are_of_class_0)
-    return None
 
 
 def _guess_channels(values: np.ndarray) -> params.Packing | None:

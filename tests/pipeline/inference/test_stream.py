@@ -95,10 +95,10 @@ def test_all_void_ids_of_a_palette_give_the_same_frame(model, project):
     ("change", "message"),
     [
         ({"depth": np.zeros((48, 96))}, r"each frame needs the images label, instance \(optional\), and no others"),
-        ({"label": np.zeros((48, 90), int)}, r"label of frame 1 has the shape \(48, 90\), .*: reset a stream first"),
+        ({"label": np.zeros((48, 90), int)}, "label of frame 1 is 90x48, but the first frame is 96x48: reset a stream"),
         ({"label": np.full((48, 96), 77)}, "label of frame 1 has the id 77, which is not in the palette"),
         ({"label": torch.full((48, 96), 77).byte(), "instance": torch.zeros(48, 96).int()}, "has the id 77"),
-        ({"label": torch.zeros(48, 96)}, "label of frame 1 is float32 .* integers from 0 to 255"),
+        ({"label": torch.full((48, 96), 0.5)}, "label of frame 1 has the value 0.5, but ids are whole numbers"),
     ],
 )
 def test_a_wrong_frame_gets_a_sentence_and_the_stream_goes_on(model, maps, change, message):

@@ -12,9 +12,10 @@ from pipeline import params, sample_world
 from pipeline.errors import InputError
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resize_channels
+from pipeline.maps.values import clip_stuck_pixels
 from pipeline.preprocessing.clips import telecine
 from pipeline.preprocessing.clips.given_maps.paired_maps import PairedMaps, pair_with_frames
-from pipeline.preprocessing.clips.given_maps.reading import Values, clip_stuck_pixels
+from pipeline.preprocessing.clips.given_maps.reading import Values
 from pipeline.preprocessing.clips.sources import SourceSequence
 from pipeline.vision.boxes import Box
 from pipeline.vision.fitting import SAME_ASPECT, crop_box, cropped_share, fit_map, fit_smoothly

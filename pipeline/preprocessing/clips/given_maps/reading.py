@@ -7,7 +7,6 @@ from itertools import repeat
 from pathlib import Path
 from typing import Any
 
-import cv2
 import numpy as np
 from jaxtyping import Num
 
@@ -24,8 +23,6 @@ Values = Num[np.ndarray, "h w c"]
 MOST_CHANNELS = 64
 GREY = 0.03
 """In a compressed grey picture, the colours differ by less than this share of the largest value."""
-STUCK_SHARE = 0.001
-"""If a larger share of the pixels is far outside the range of the others, they belong to the scene."""
 
 
 class _ExactVideo(video.Video):
@@ -130,18 +127,3 @@ def as_map(values: np.ndarray, file: Path | str) -> Values:
 
 def is_grey(values: Values) -> bool:
     return values.shape[2] == 3 and bool(np.ptp(values, axis=2).mean() <= GREY * values.max())
-
-
-def clip_stuck_pixels(values: Values) -> Values:
-    """Clips a few isolated, extreme pixels of a 16-bit frame to the range of all others.
-
-    A pixel is extreme if it exceeds the range of the median-filtered frame by more than the width of that range.
-    """
-    if values.dtype != np.uint16 or values.shape[2] not in (1, 3):
-        return values
-    filtered = cv2.medianBlur(values, 5)
-    low, high = float(filtered.min()), float(filtered.max())
-    is_extreme = (values < low - (high - low)) | (values > high + (high - low))
-    if not 0 < is_extreme.mean() <= STUCK_SHARE:
-        return values
-    return values.clip(values[~is_extreme].min(), values[~is_extreme].max())

@@ -9,7 +9,7 @@ import numpy as np
 from jaxtyping import UInt8
 
 from pipeline import paths
-from pipeline.errors import BadFootage
+from pipeline.errors import BadFootage, MixedSizes
 from pipeline.io import folders
 from pipeline.io.annotations import keypoint_files, label_files
 from pipeline.io.file_order import recording_starts
@@ -19,10 +19,6 @@ from pipeline.preprocessing.clips.sources import Footage, SequenceParameters, So
 
 Readers = Mapping[str, Callable[[Path], np.ndarray]]
 """Field of SourceFrame -> function that reads a file with this ground truth."""
-
-
-class MixedSizes(BadFootage):
-    """The images of a sequence differ in size."""
 
 
 def parameters(files: list[str], gaps: Sequence[int] = ()) -> SequenceParameters:

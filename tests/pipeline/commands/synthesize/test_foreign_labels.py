@@ -9,7 +9,6 @@ from PIL import Image
 import vid2vid
 from pipeline import sample_world
 from pipeline.__main__ import main
-from pipeline.commands.synthesize.map_files import MapFolder
 from pipeline.errors import InputError
 from pipeline.inference.video_maps import mark_cuts
 from pipeline.io import palettes
@@ -17,6 +16,7 @@ from pipeline.maps.conditions.labels import LabelCondition
 from pipeline.maps.conditions.maps import MapKind
 from tests.conftest import REPOSITORY
 from tests.support import streets
+from tests.support.map_folders import store_maps
 from tests.support.new_project import empty_project  # noqa: F401
 from tests.support.raw_folder import write
 
@@ -28,7 +28,7 @@ STREET = np.uint8([0, 2, 8, 10, 11, 12])[streets.kinds(0)]
 def convert(label, model="sample_street", palette=""):
     write(MAPS, {"0.png": label})
     kind = MapKind(LabelCondition(palettes.load(model)))
-    maps = MapFolder(MAPS, Path(), kind, size=None, min_pixels=2, palette=palette).store_next(Path())
+    maps = store_maps(MAPS, Path(), kind, palette=palette)
     return maps.read([0])["label"][0]
 
 

@@ -7,7 +7,6 @@ import numpy as np
 import pytest
 from PIL import Image
 
-from pipeline.commands.synthesize import map_files
 from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.maps.conditions.edges import EdgeCondition
@@ -15,9 +14,11 @@ from pipeline.maps.conditions.face import FaceCondition
 from pipeline.maps.conditions.instances import InstanceCondition
 from pipeline.maps.conditions.labels import LabelCondition
 from pipeline.maps.conditions.maps import MapKind, Maps
+from pipeline.maps.conditions.pose import PoseCondition
 from pipeline.maps.keypoints import face_sketch
 from tests.support import streets
 from tests.support.face_landmarks import with_eyes
+from tests.support.map_folders import store_maps
 from tests.support.mapped_clips import CAR, PALETTE
 from tests.support.raw_folder import write_openpose
 
@@ -29,10 +30,6 @@ CARS = np.zeros(SIZE, np.uint8)
 CARS[2:8, 2:8] = CARS[2:8, 20:30] = CARS[20, 20] = CAR
 LINES = np.where(CARS, 255, 0).astype(np.uint8)
 TWO_PEOPLE = np.random.default_rng(0).uniform(1, 30, (2, 137, 3)).astype(np.float32)
-
-
-def convert(folder, out, kind, **options):
-    return map_files.MapFolder(folder, out, kind, size=None, min_pixels=2, **options).store_next(out)
 
 
 def write(root: Path, files: dict[str, np.ndarray]) -> Path:
@@ -50,7 +47,9 @@ def write(root: Path, files: dict[str, np.ndarray]) -> Path:
 
 def read(root: Path) -> Maps:
     (root / "stored").mkdir()
-    return convert(root, root / "stored", TRAINED_ON, palette="camvid")
+    kinds = {"edges": EdgeCondition(), "landmarks": FaceCondition(), "openpose": PoseCondition(2)}
+    other = next((MapKind(kind) for name, kind in kinds.items() if (root / name).is_dir()), None)
+    return store_maps(root, root / "stored", other or TRAINED_ON, palette="camvid")
 
 
 @pytest.mark.parametrize(("dtype", "background"), [(np.uint8, (0, 255)), (np.uint16, (0,))])
@@ -107,7 +106,7 @@ def test_a_model_gets_irises_if_it_trained_on_them(tmp_path, capsys, trained, gi
         write(tmp_path, {"irises/0.txt": points[68:]})
     else:
         points[68:] = (213.5, 229), (298.5, 229)
-    maps = convert(tmp_path, tmp_path, kind := MapKind(FaceCondition(trained)))
+    maps = store_maps(tmp_path, tmp_path, kind := MapKind(FaceCondition(trained)))
     assert maps.kind == kind == MapKind.from_attributes(kind.as_attributes())
     np.testing.assert_array_equal(maps.read([0])["edge"][0], face_sketch.draw(rgb, points if trained else points[:68]))
     assert ("look straight ahead" in capsys.readouterr().err) != given
@@ -130,12 +129,12 @@ def test_frames_may_have_different_numbers_of_people(tmp_path):
             {"labels/0.png": CARS, "labels/1.png": CARS, "instances/0.png": CARS},
             "numbers of files differ: 2 in labels, 1 in instances",
         ),
-        ({"labels/0.png": CARS, "labels/1.png": CARS[:8, :9]}, "labels/1.png: is 9x8, but the first frame is 48x32"),
-        ({"labels/0.png": CARS + 90}, "label id 90 at x=0 y=0 is not in palette camvid"),
-        ({"labels/0.png": RGB}, "labels/0.png: .* this one has more than 256 colours"),
+        ({"labels/0.png": CARS, "labels/1.png": CARS[:8, :9]}, "labels/1.png is 9x8, but the first frame is 48x32"),
+        ({"labels/0.png": CARS + 90}, "labels/0.png has the id 90, which is not in the palette camvid"),
+        ({"labels/0.png": RGB}, "labels/0.png: .* is not in the palette camvid, and no single channel has its ids"),
         (
             {"labels/0.png": CARS, "instances/0.png": RGB},
-            "with the ids of objects, and no colours; this one has mode RGB",
+            "instance of .*0.png has colours, but needs one channel with the ids of objects",
         ),
         ({"openpose/0.json": TWO_PEOPLE}, "the frames of the video are needed, too: put them into .*images"),
         ({"landmarks/0.txt": LANDMARKS}, "the frames of the video are needed, too"),
@@ -163,7 +162,7 @@ def test_a_map_of_play_has_its_things_and_edges(tmp_path, name, given, frames):
     with (write(tmp_path, {name: PALETTE.paint(CARS) ^ 1}) / name).open("ab") as file:
         file.write(zlib.compress(instance.tobytes() + edge.tobytes()))
     (tmp_path / "stored").mkdir()
-    maps = convert(tmp_path / given, tmp_path / "stored", STREET)
+    maps = store_maps(tmp_path / given, tmp_path / "stored", STREET)
     found = maps.read([frames - 1])
     assert (len(maps), maps.kind) == (frames, STREET)
     assert (found["label"] == CARS).all() and (found["edge"][..., 0] == edge).all()
@@ -173,7 +172,7 @@ def test_a_map_of_play_has_its_things_and_edges(tmp_path, name, given, frames):
 def test_without_edges_the_borders_of_the_classes_are_used(tmp_path):
     label = np.where(np.indices(SIZE)[1] > 9, CAR, 0).astype(np.uint8)
     (write(tmp_path, {"labels/0.png": label}) / "stored").mkdir()
-    edge = convert(tmp_path, tmp_path / "stored", STREET, palette="camvid").read([0])["edge"]
+    edge = store_maps(tmp_path, tmp_path / "stored", STREET, palette="camvid").read([0])["edge"]
     assert (edge[0, ..., 0] == np.where(np.arange(48) == 9, 255, 0)).all()
 
 
@@ -183,13 +182,13 @@ def test_without_edges_the_borders_of_the_classes_are_used(tmp_path):
 )
 def test_labels_get_the_ids_of_the_model(tmp_path, given, of_model):
     write(tmp_path, {"labels/0.png": streets.label(0, given)})
-    maps = convert(tmp_path, tmp_path, MapKind(LabelCondition(palettes.load(of_model))))
+    maps = store_maps(tmp_path, tmp_path, MapKind(LabelCondition(palettes.load(of_model))))
     np.testing.assert_array_equal(maps.read([0])["label"][0], streets.label(0, of_model))
 
 
 def test_the_palette_of_the_model_keeps_the_ids(tmp_path):
     write(tmp_path, {"labels/0.png": (ids := streets.label(0, "cityscapes_train"))})
-    maps = convert(tmp_path, tmp_path, MapKind(LabelCondition(palettes.load("cityscapes"))), palette="cityscapes")
+    maps = store_maps(tmp_path, tmp_path, MapKind(LabelCondition(palettes.load("cityscapes"))), palette="cityscapes")
     np.testing.assert_array_equal(maps.read([0])["label"][0], ids)
 
 
