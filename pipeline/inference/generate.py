@@ -127,7 +127,7 @@ def generate(
         shot.first_frames += list(first_frames)
         shot.state = maker.network.start(frames_to_tensor(np.stack(shot.first_frames))[None].to(maker.device))
     overlaps = maker.device.type == "cuda" and not pace.is_live
-    tensors = map(partial(_pinned, device=maker.device) if overlaps else maps_as_tensors, maps)
+    tensors = map(partial(_pinned, device=maker.device) if overlaps else _as_tensors, maps)
     frames = _make_each(maker, tensors if pace.is_live else read_ahead(tensors), shot, seed, pace)
     if pace.keeps_on_device:
         yield from frames
@@ -144,16 +144,23 @@ def _make_each(maker: FrameMaker, video: Iterable[Given], shot: ShotState, seed:
         shot.num_frames += 1
         if shot.num_frames <= len(shot.first_frames):
             shot.window = next_window(maker.network, given, shot.window)
-            yield torch.from_numpy(shot.first_frames[shot.num_frames - 1])
+            yield torch.tensor(shot.first_frames[shot.num_frames - 1])  # a copy, which the caller may change
             continue
         rgb, shot.window, shot.state = maker(given, shot.window, shot.state, seed, shot.num_frames)
         shot.first_frames.clear()
         yield rgb
 
 
+def _as_tensors(maps: FrameMaps) -> Given:
+    """Instance ids are only compared with each other, so they need no copy to a wider type."""
+    ids = maps.get("instance")
+    is_stored = isinstance(ids, np.ndarray) and ids.dtype == np.uint16
+    return maps_as_tensors(maps | {"instance": maps["instance"].view(np.int16)} if is_stored else maps)
+
+
 def _pinned(maps: FrameMaps, device: torch.device) -> Given:
     with torch.cuda.device(device):  # a new thread would use the first GPU
-        return {name: x.pin_memory() for name, x in maps_as_tensors(maps).items()}
+        return {name: x.pin_memory() for name, x in _as_tensors(maps).items()}
 
 
 def _as_array(rgb: UInt8[Tensor, "h w 3"]) -> UInt8[np.ndarray, "h w 3"]:

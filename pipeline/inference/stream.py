@@ -15,6 +15,7 @@ from pipeline.inference.generator import TrainedGenerator
 from pipeline.inference.segments import InferenceState
 from pipeline.io.palettes import VOID
 from pipeline.maps.converter import MapConverter
+from pipeline.maps.label_runs import MAX_OBJECT, PRIME
 
 ENDLESS = 10**9
 """The number of frames that a live stream is expected to have."""
@@ -52,7 +53,7 @@ class Stream:
         pace = replace(self._pace, keeps_on_device=device is not None and not is_scaled)
         (frame,) = self._generate(iter([(converted, self._follows_cut)]), state, pace=pace)
         self._follows_cut, frame = False, self._convert.at_given_size(frame) if is_scaled else frame
-        return frame.copy() if device is None else torch.as_tensor(frame).to(device, copy=True)
+        return frame if device is None else torch.as_tensor(frame).to(device, copy=True)
 
     def reset(self) -> None:
         """Begins a new shot with the next frame. Call it at a cut, or the last scene shows through."""
@@ -78,21 +79,22 @@ class Stream:
 
     def _ready_tensors(self, maps: dict[str, Any]) -> FrameMaps | None:
         """Returns tensors that need no conversion, so that they stay on their device. Labels are checked there."""
-        generator, ids, sizes = self._generator, self._convert.unconverted_ids(), self._convert.sizes
-        if ids is None or not sizes or generator.has_appearances or generator.network.takes_reference:
+        generator, labels, sizes = self._generator, self._convert.unconverted_ids(), self._convert.sizes
+        if labels is None or not sizes or generator.has_appearances or generator.network.takes_reference:
             return None
         ready: FrameMaps = {}
         for name, blank in generator.kind.blank(1, 1).items():
             x, shape = maps.get(name), (*sizes[0][::-1], *blank.shape[2:])
             if not isinstance(x, Tensor) or shape not in (x.shape, (*x.shape, 1)):
                 return None
-            if name == "instance" and not x.is_floating_point():  # ids are only compared with each other
-                x = (x.long().clamp(min=0) % (2**31 - 1)).int() * (ready["label"] != VOID)
+            if name == "instance" and not x.is_floating_point():  # as `object_ids` does
+                ids = x.long().clamp(min=0) * (ready["label"].reshape(x.shape) != VOID)
+                x = torch.where(ids > MAX_OBJECT, ids % PRIME + 1, ids).short()
             elif str(x.dtype) != f"torch.{self._stored_types[name]}":
                 return None
             ready[name] = x.detach().reshape(shape)
         label = ready.get("label")
-        return ready if label is None or torch.isin(label, label.new_tensor(ids)).all() else None
+        return ready if label is None or torch.isin(label, label.new_tensor(labels)).all() else None
 
     @cached_property
     def _stored_types(self) -> dict[str, str]:

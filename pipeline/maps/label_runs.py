@@ -4,7 +4,7 @@ from dataclasses import dataclass
 
 import numpy as np
 
-FILLING_ROWS = 256
+FILLING_ROWS = 128
 """Holes in larger maps are filled from a coarser grid of about this many rows."""
 MAX_OBJECT, PRIME = 65535, 65521
 
@@ -24,12 +24,16 @@ class Runs:
     def of(cls, image: np.ndarray) -> "Runs":  # exports run on older versions of Python
         pixels = image.ravel()
         starts = np.concatenate([[0], np.flatnonzero(pixels[1:] != pixels[:-1]) + 1])
-        values, places = np.unique(pixels[starts], return_inverse=True)
-        return cls(values, places, np.diff(starts, append=len(pixels)), image.shape)
+        firsts, lengths = pixels[starts], np.diff(starts, append=len(pixels))
+        if image.dtype == np.uint8:  # tables are faster than sorting and searching
+            occurs = np.bincount(firsts) > 0
+            return cls(np.flatnonzero(occurs).astype(np.uint8), (occurs.cumsum() - 1)[firsts], lengths, image.shape)
+        values = np.unique(firsts)
+        return cls(values, np.searchsorted(values, firsts), lengths, image.shape)
 
     def paint(self, table: np.ndarray) -> np.ndarray:
         """Returns a new image, in which each of `values` is replaced by its entry of the table."""
-        return table[self._places].repeat(self._lengths).reshape(self._shape)
+        return table.take(self._places).repeat(self._lengths).reshape(self._shape)
 
 
 def object_ids(numbers: np.ndarray) -> np.ndarray:

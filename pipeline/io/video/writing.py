@@ -4,6 +4,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
 from dataclasses import replace
 from fractions import Fraction
+from itertools import chain
 from math import inf
 from pathlib import Path, PurePosixPath
 from typing import Any, SupportsFloat
@@ -30,6 +31,10 @@ FORMATS = (".mp4", ".mov")
 
 NTSC = Fraction(1000, 1001)
 """Rates such as 23.976 and 29.97 are short for 24 and 30 times this factor."""
+LARGE_FRAME = 1_000_000
+FAST_X264 = {"preset": "superfast", "threads": "8", "thread_type": "frame"}
+"""For frames of more pixels, or a GPU would wait for the encoder. At 1080p, it takes a fifth of the CPU time for the
+same PSNR, and a fifth more bytes. A fixed number of threads gives the same bytes in each run."""
 
 
 def write_video(
@@ -118,13 +123,15 @@ class SegmentWriter:
         self._has_new_rate = frames_per_second is not None
         self._format = _plain_format(path, None if is_srgb else original)
 
-    def write(self, segment: Path, frames: Iterable[np.ndarray]) -> None:
+    def write(self, segment: Path, frames: Iterator[np.ndarray]) -> None:
+        first = next(frames)
+        x264 = FAST_X264 if first[..., 0].size > LARGE_FRAME and not self._format.is_prores else None
         with (
             outputs.replacing(segment) as unfinished,
-            encoding(unfinished, self._rate, self._crf, generated=True, format=self._format) as encode,
+            encoding(unfinished, self._rate, self._crf, generated=True, format=self._format, x264=x264) as encode,
             background_writer(encode) as encode_later,
         ):
-            for rgb in frames:
+            for rgb in chain([first], frames):
                 notice_odd_size(self._path, rgb.shape)
                 encode_later(rgb)
 
