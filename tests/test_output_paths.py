@@ -38,7 +38,7 @@ WRITERS = {
 }
 """Each argument that names an output: a command, and one of its own files or how it treats an existing path."""
 ONLY_READ = {
-    "new": "path edited remove cut_out blur frames labels generator",
+    "new": "path edited remove cut_out blur frames labels generator ignore_splits",
     "run": "path",
     "synthesize": "video maps image_generator first_frames generator reference",
     "predict": "seen",

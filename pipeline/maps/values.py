@@ -55,7 +55,7 @@ def with_channels(image: np.ndarray, channels: int, what: str) -> np.ndarray:
 def as_levels(image: np.ndarray, what: str) -> np.ndarray:
     """Returns an image from 0 to 1. uint16 has 16 bits, and other whole numbers have 8, also as floats."""
     is_unit = image.dtype == bool or (image.dtype.kind == "f" and (image.max() <= 1 or (image % 1).any()))
-    white = 1 if is_unit else 65535 if image.dtype == np.uint16 else 255
+    white = 1 if is_unit else {"uint16": 65535}.get(image.dtype.name, 255)
     levels = image.astype(np.float32) / white
     sample = levels[::4, ::4]
     # Highlights may be brighter than white.

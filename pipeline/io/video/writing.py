@@ -123,8 +123,8 @@ class SegmentWriter:
         self._has_new_rate = frames_per_second is not None
         self._format = _plain_format(path, None if is_srgb else original)
 
-    def write(self, segment: Path, frames: Iterator[np.ndarray]) -> None:
-        first = next(frames)
+    def write(self, segment: Path, frames: Iterable[np.ndarray]) -> None:
+        first = next(frames := iter(frames))
         x264 = FAST_X264 if first[..., 0].size > LARGE_FRAME and not self._format.is_prores else None
         with (
             outputs.replacing(segment) as unfinished,

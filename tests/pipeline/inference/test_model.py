@@ -129,8 +129,8 @@ def test_an_export_of_an_earlier_release_says_what_it_lacks(project):
     ("maps", "problem"),
     [
         ([{"label": FRAMES[0, ..., 0]}], "trained on edges: each frame needs the images edge, and no others"),
-        ([FRAMES[0]], r"edge of frame 0 is uint8 \(32, 48, 3\), but must have the shape \(32, 48, 1\)"),
-        ([FRAMES[0, ..., 0] / 255], "is float64 .* integers from 0 to 255"),
+        ([FRAMES[0]], "edge of frame 0 has colours, but edges are grey"),
+        ([FRAMES[0, ..., 0] / 7], "has float64 from .* must have 0 to 1"),
         ([FRAMES[0, ..., 0], FRAMES[0, :9, :, 0]], "edge of frame 1"),
     ],
 )

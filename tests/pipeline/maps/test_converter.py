@@ -273,7 +273,8 @@ def test_holes_take_a_known_value_that_is_nearly_the_nearest(seed, shape):
     if holes.any() and fill_holes(holes, ~coarse(holes), [places]):
         assert not holes.ravel()[places].any() and (places[~holes] == np.flatnonzero(~holes)).all()
         distance = np.hypot(*(np.array(np.unravel_index(places, shape)) - np.indices(shape)))
-        assert distance.mean() <= 2 * ndimage.distance_transform_edt(holes).mean() + 0.1
+        grid = len(holes) / len(coarse(holes))
+        assert distance[holes].mean() <= 1.5 * ndimage.distance_transform_edt(holes)[holes].mean() + 2 * (grid - 1)
 
 
 @pytest.mark.slow

@@ -74,7 +74,9 @@ def test_reached_modules_equal_the_import_graph(imports, module):
     def without_settings(modules: set[str]) -> set[str]:
         return {name for name in modules if not name.startswith("pipeline.params")}
 
-    assert without_settings(set(reached_modules(module))) == without_settings(reachable([module], following))
+    reached = set(reached_modules(module))
+    settings = reached - without_settings(reached) - {*SETTINGS_READERS}
+    assert without_settings(reached) == without_settings(reachable([module, *settings], following))
 
 
 def test_settings_count_only_where_they_are_used():
