@@ -90,7 +90,7 @@ class Stream:
             if name == "instance" and not x.is_floating_point():  # as `object_ids` does
                 ids = x.long().clamp(min=0) * (ready["label"].reshape(x.shape) != VOID)
                 x = torch.where(ids > MAX_OBJECT, ids % PRIME + 1, ids).short()
-            elif str(x.dtype) != f"torch.{self._stored_types[name]}":
+            elif str(x.dtype) != f"torch.{self._stored_types[name]}" or (name == "edge" and x.max() == 1):
                 return None
             ready[name] = x.detach().reshape(shape)
         label = ready.get("label")

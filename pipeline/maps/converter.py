@@ -25,7 +25,7 @@ Size = tuple[int, int]
 FAR_SIZE = 1.5
 """Maps that are this many times as large or as small as those of the training give worse frames."""
 LEAST_EDGE = 32
-"""Thin lines become grey when they are scaled down. Brighter pixels than this are a line."""
+"""Thin lines become grey when they are scaled down. Brighter pixels than this, or than half of one line, are a line."""
 SAME_VIEW = 0.05
 """The maps of a frame may differ in their resolution, but in their aspect ratio only by this share."""
 
@@ -104,7 +104,11 @@ class MapConverter:
 
     def unconverted_ids(self) -> list[int] | None:
         """Returns the labels that may skip the converter, in maps of the stored types. None if no maps may."""
-        if self._unjudged or not self.sizes or self.sizes[0] != self.sizes[1]:
+        extras = [one for one in self._kind if isinstance(one, ExtraMapCondition)]
+        is_changed = any(
+            one.reverse or one.inverse or self._options.get(one.name, {}).get("clip_stuck") for one in extras
+        )
+        if is_changed or self._unjudged or not self.sizes or self.sizes[0] != self.sizes[1]:
             return None
         return self._labels.kept_ids if self._labels else []
 
@@ -128,7 +132,8 @@ class MapConverter:
         if image.shape[1::-1] == size:
             return image
         scaled = np.atleast_3d(fit_picture(image, *size, self._full_size))
-        return (scaled > LEAST_EDGE) * np.uint8(255) if isinstance(kind, EdgeCondition) else scaled
+        least = min(LEAST_EDGE, 128 * size[1] / len(image))
+        return (scaled > least) * np.uint8(255) if isinstance(kind, EdgeCondition) else scaled
 
     def _measured(self, image: np.ndarray, kind: ExtraMapCondition, size: Size, what: str) -> np.ndarray:
         options = self._options.get(kind.name, {})

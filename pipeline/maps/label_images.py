@@ -10,7 +10,12 @@ from pipeline.errors import InputError
 from pipeline.io.annotations.label_files import ADVICE, BLACK, RULE
 from pipeline.io.annotations.packed_labels import LARGEST, NO_OBJECT, SMALL_IDS, guess_divisor, unpack
 from pipeline.io.palettes import VOID, Palette
-from pipeline.maps.label_runs import Runs
+from pipeline.maps.label_runs import Runs, coarse
+
+UNNAMED = "that you have given"
+"""The name of a palette that is a dictionary. It has no colours."""
+LEAST_ROAD = 0.25
+"""Of the lowest third of a frame. With less, it does not clearly show a road."""
 
 
 @dataclass(frozen=True)
@@ -26,23 +31,33 @@ class DecodedLabels:
     """The one with the classes."""
     are_colours: bool = False
 
+    def painted(self) -> np.ndarray:
+        """Returns the map of `ids`, which have to fit into 8 bits."""
+        return self.runs.paint(self.ids.astype(np.uint8))
 
-def decode(image: np.ndarray, palette: Palette, what: str, channel: int | None = None) -> DecodedLabels:
-    """`image` is `h w c`. `channel`: the one that had the classes in earlier frames."""
+
+def decode(
+    image: np.ndarray, palette: Palette, what: str, channel: int | None = None, may_be_mask: bool = True
+) -> DecodedLabels:
+    """`image` is `h w c`. `channel`: the one that had the classes in earlier frames.
+
+    `may_be_mask`: in an image of 0 and 255, the latter is the second of two classes, and not void.
+    """
     if image.shape[2] == 1:
         runs = whole_runs(image[..., 0], what)
-        return _of_ids(runs, runs.values.astype(np.int64), palette)
+        return _of_ids(runs, runs.values.astype(np.int64), palette, may_be_mask)
     if image.shape[2] not in (3, 4):
         raise InputError(f"{what} has {image.shape[2]} channels: give only that of the classes, such as image[..., 0]")
     runs, colours = _colour_runs(image, what)
     if channel is None:
         id_of = {BLACK: VOID} | {class_.colour: class_.id for class_ in reversed(palette.classes)}
         for ordered in (colours[:, :3], colours[:, 2::-1]):  # OpenCV's order is BGR
-            if None not in (ids := [id_of.get(colour) for colour in map(tuple, ordered.tolist())]):
+            ids = [id_of.get(colour) for colour in map(tuple, ordered.tolist())]
+            if None not in ids and palette.name != UNNAMED:
                 return DecodedLabels(runs, np.array(ids), are_colours=True)
         if not np.ptp(colours[:, :3], axis=1).any():
-            return _of_ids(runs, colours[:, 0], palette)
-        if (channel := _channel_of_classes(colours, palette)) is None:
+            return _of_ids(runs, colours[:, 0], palette, may_be_mask)
+        if (channel := _channel_of_classes(runs, colours, palette, what)) is None:
             unknown = min({*map(tuple, colours[:, :3].tolist())} - id_of.keys())
             raise InputError(
                 f"{what}: {RULE}, but its colour {unknown} is not in the palette {palette.name}, "
@@ -62,12 +77,12 @@ def whole_runs(image: np.ndarray, what: str) -> Runs:
     return runs
 
 
-def _of_ids(runs: Runs, values: np.ndarray, palette: Palette) -> DecodedLabels:
+def _of_ids(runs: Runs, values: np.ndarray, palette: Palette, may_be_mask: bool) -> DecodedLabels:
     values = np.where(np.isin(values, (-1, LARGEST, 2**32 - 1)), VOID, values)
     known, packing = {*palette.names(), *palette.void, VOID}, None
     if large := values[values > VOID].tolist():
         packing = guess_divisor(large, {*values[(values > 0) & (values < VOID)].tolist()})
-    elif len(palette.classes) == 2 and (
+    elif (may_be_mask and len(palette.classes) == 2) and (
         values.tolist() == [0, VOID] or (palette.name == "object" and not known.issuperset(values.tolist()))
     ):
         packing = params.Packing(classes="mask")
@@ -91,14 +106,25 @@ def _colour_runs(image: np.ndarray, what: str) -> tuple[Runs, np.ndarray]:
     return runs, runs.values.view(image.dtype).reshape(-1, 4).astype(np.int64)
 
 
-def _channel_of_classes(colours: np.ndarray, palette: Palette) -> int | None:
-    """Numbers of objects can look like ids. But areas such as the sky have no number, and classes are more diverse."""
+def road_share(label: np.ndarray, palette: Palette) -> float:
+    road = [id_ for id_, name in palette.names().items() if name == "road"]
+    return np.isin(label[2 * len(label) // 3 :], road).mean().item()
+
+
+def _channel_of_classes(runs: Runs, colours: np.ndarray, palette: Palette, what: str) -> int | None:
+    """Numbers of objects can look like ids. But areas such as the sky have no number, and roads are at the bottom."""
     ids, ranks = {*palette.names(), *palette.void, VOID, LARGEST}, {}
     used = [n for n in range(4) if not np.isin(colours[:, n], (0, VOID, LARGEST)).all()]
     for n in used:
         values, others = {*colours[:, n].tolist()}, colours[:, [other for other in used if other != n]]
         is_no_colour = max(values - {VOID, LARGEST}) < SMALL_IDS or len(used) == 1 or others.max() > VOID
         if values <= ids and is_no_colour:
-            ranks[n] = np.count_nonzero(~others.any(axis=1)), len(values)
+            shows_road = road_share(coarse(runs.paint(colours[:, n].astype(np.uint16))), palette) >= LEAST_ROAD
+            ranks[n] = np.count_nonzero(~others.any(axis=1) & (colours[:, n] > 0)), shows_road
     best = [n for n in ranks if ranks[n] == max(ranks.values())]
-    return best[0] if len(best) == 1 else None
+    if len(best) > 1:
+        raise InputError(
+            f"{what}: both channel {best[0]} and channel {best[1]} could have the classes: "
+            f"give only that of the classes, such as image[..., {best[1]}]"
+        )
+    return best[0] if best else None

@@ -6,6 +6,8 @@ import numpy as np
 
 FILLING_ROWS = 128
 """Holes in larger maps are filled from a coarser grid of about this many rows."""
+HOLE = -1
+"""In place of a class of the model: the pixels take the nearest known label."""
 MAX_OBJECT, PRIME = 65535, 65521
 
 

@@ -14,13 +14,11 @@ from pipeline.io.palettes import VOID, Class, Palette
 from pipeline.io.palettes.class_names import canonical, closest_class
 from pipeline.maps import label_images, palette_choice, regions
 from pipeline.maps.instance_tracking import InstanceTracker
-from pipeline.maps.label_runs import coarse, fill_holes, object_ids
+from pipeline.maps.label_runs import HOLE, coarse, fill_holes, object_ids
 from pipeline.runtime.progress import notice
 
 GivenPalette = str | Path | Mapping[int, str | None] | Palette
 """A name or a file, the name of each id, or a palette that needs no check. Empty = that of the model."""
-HOLE = -1
-"""In place of a class of the model: the pixels take the nearest known label."""
 TELLING_CLASSES = 3
 """A frame with fewer, such as one that faces a wall, says nothing about the palette."""
 FORGETTING_FRAMES = 120
@@ -42,7 +40,7 @@ class ClassTable:
     def between(cls, given: Palette | Mapping[int, str | None], own: Palette) -> ClassTable:
         if isinstance(given, Mapping):
             names, is_listed = _checked_names(given), True
-            given = Palette("that you have given", _colourless_classes(names), (VOID,))
+            given = Palette(label_images.UNNAMED, _colourless_classes(names), (VOID,))
         else:
             names, is_listed = given.names() | dict.fromkeys(given.void, "void"), _is_listed(given)
         is_own, targets, remarks = given == own, dict[int, int](), dict[int, str]()
@@ -85,7 +83,7 @@ def _checked_names(given: Mapping[int, str | None]) -> dict[int, str]:
 
 
 def _colourless_classes(names: dict[int, str]) -> tuple[Class, ...]:
-    """All are white, so that no image is taken for their colours. Ids of more than 8 bits need no class."""
+    """Ids of more than 8 bits need no class."""
     return tuple(Class(id_, names.get(id_, ""), (255, 255, 255)) for id_ in sorted({0, *names}) if 0 <= id_ < VOID)
 
 
@@ -108,6 +106,7 @@ class LabelConverter:
         self._channel: int | None = None
         self._instance_channel: int | None = None
         """Both have the classes, in images of several channels."""
+        self._may_be_mask = not isinstance(given, Mapping)
         self.reset()
 
     @property
@@ -123,8 +122,9 @@ class LabelConverter:
     def __call__(self, image: np.ndarray, instance: np.ndarray | None, what: str) -> dict[str, np.ndarray]:
         """Both images are `h w c`, of one size."""
         table, is_judged = self._judged_table(image, what)
-        decoded = label_images.decode(image, table.given, what, self._channel)
-        if table.names.keys() >= {*decoded.runs.values.tolist()} and image.shape[2] == 1:  # named ids are not packed
+        decoded = label_images.decode(image, table.given, what, self._channel, self._may_be_mask)
+        values = {*decoded.runs.values.tolist()}
+        if image.shape[2] == 1 and max(values) > VOID and values <= table.names.keys():  # named ids are not packed
             decoded = label_images.DecodedLabels(decoded.runs, decoded.runs.values.astype(np.int64))
         targets = table.look_up(decoded.ids, what)
         maps = [decoded.runs.paint(targets.astype(np.uint8))]  # HOLE becomes VOID
@@ -138,6 +138,7 @@ class LabelConverter:
             maps.append(self._tracked_regions(maps[0]))
         self.table, self._name, self._last = table, None if is_judged else self._name, maps
         self._channel = decoded.channel if len(decoded.ids) >= TELLING_CLASSES else self._channel
+        self._may_be_mask &= decoded.objects is not None or 1 not in decoded.ids
         return dict(zip(("label", "instance"), maps, strict=False))
 
     def _judged_table(self, image: np.ndarray, what: str) -> tuple[ClassTable, bool]:
@@ -157,7 +158,8 @@ class LabelConverter:
         if instance is not None and instance.shape[2] > 1:  # the image of an instance camera has the classes, too
             with suppress(InputError):
                 packed = label_images.decode(instance, self.table.given, what, self._instance_channel)
-                if packed.channel is not None and np.isin(packed.ids, decoded.ids).all():
+                is_packed = packed.objects is not None or np.array_equal(packed.painted(), decoded.painted())
+                if packed.channel is not None and is_packed and np.isin(packed.ids, decoded.ids).all():
                     self._instance_channel = (
                         packed.channel if len(packed.ids) >= TELLING_CLASSES else self._instance_channel
                     )

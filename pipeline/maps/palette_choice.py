@@ -21,8 +21,6 @@ RENDERED_PARTS = range(13, 21)
 """The ids of road markings, windows, wheels and other parts in the palette RENDERED."""
 VERSIONS = ("carla", "carla_ue5", "carla_old"), ("cityscapes", "cityscapes_train")
 SAMPLED_FILES = 6
-LEAST_ROAD = 0.25
-"""Of the lowest third of a frame. Another palette fits clearly better only if it shows this much road."""
 
 
 class LabelSample:
@@ -56,9 +54,8 @@ class LabelSample:
         return self.has_colours(name) or looks_like_street(self.labels(name), palettes.load(name))
 
     def shows_road(self, name: str) -> bool:
-        road = [id_ for id_, class_name in palettes.load(name).names().items() if class_name == "road"]
-        shares = [np.isin(label[2 * len(label) // 3 :], road).mean() for label in self.labels(name)]
-        return self.shows_street(name) and np.mean(shares).item() >= LEAST_ROAD
+        shares = [label_images.road_share(label, palettes.load(name)) for label in self.labels(name)]
+        return self.shows_street(name) and np.mean(shares).item() >= label_images.LEAST_ROAD
 
     def palette(self, name: str) -> Palette:
         return named_palette(name, self.labels(name) if name == "carla_old" else [])
@@ -70,7 +67,7 @@ class LabelSample:
             ids = {id_ for one in decoded for id_ in one.ids.tolist()}
             if ids <= {*palette.names(), *palette.void, VOID}:
                 are_colours = all(one.are_colours for one in decoded) and bool(ids - {0, VOID})
-                return [one.runs.paint(one.ids.astype(np.uint8)) for one in decoded], are_colours
+                return [one.painted() for one in decoded], are_colours
         return [], False
 
 

@@ -82,12 +82,12 @@ def as_pictures(frames: Iterable[Any]) -> Iterator[Picture]:
 
 def in_unit(image: np.ndarray, kind: ExtraMapCondition, what: str) -> np.ndarray:
     """Returns a new array with the channels and the unit of the training. An image may have another type."""
-    is_picture = kind.dtype == "uint8" or (kind.name == INPUT and kind.low == 0 and kind.high in (1, 65535))
+    whites = (255,) if kind.dtype == "uint8" else (1, 65535) if kind.name == INPUT else ()
+    is_picture = kind.low == 0 and kind.high in whites and not kind.inverse
     is_other_type = image.dtype.name != kind.dtype and {image.dtype.kind, np.dtype(kind.dtype).kind} != {"f"}
     if is_picture and is_other_type:
-        white = 255 if kind.dtype == "uint8" else kind.high
-        notice(f"{kind.name} has {image.dtype}, so it is scaled to the model's 0 to {white:g}")
-        image = as_levels(image, what) * white
+        notice(f"{kind.name} has {image.dtype}, so it is scaled to the model's 0 to {kind.high:g}")
+        image = as_levels(image, what) * kind.high
     elif kind.name == INPUT and is_other_type and image.dtype == np.uint8:
         raise InputError(
             f"{what} has uint8 of an unknown unit, but the model has learned from {kind.dtype} "
@@ -102,7 +102,7 @@ def judge_unit(image: np.ndarray, kind: ExtraMapCondition, what: str) -> bool:
 
     A simulator gives the sky the largest distance, and a sensor gives 0 for what it cannot measure.
     """
-    if kind.dtype == "uint8":
+    if kind.dtype == "uint8" and (image.dtype == np.uint8 or kind.high == 255):
         return True
     known = image[np.isfinite(image) & (image != 0)]
     known = known[known < known.max(initial=0)] if kind.inverse or kind.name != INPUT else known

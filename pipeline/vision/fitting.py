@@ -81,8 +81,8 @@ def covering_size(box: Box, width: int, height: int) -> tuple[int, int]:
 
 
 def fit_picture(
-    rgb: UInt8[np.ndarray, "h w 3"], width: int, height: int, full_size: Sequence[int] | None = None
-) -> UInt8[np.ndarray, "height width 3"]:
+    rgb: UInt8[np.ndarray, "h w c"], width: int, height: int, full_size: Sequence[int] | None = None
+) -> UInt8[np.ndarray, "height width ..."]:
     """Scales a whole picture to this size, as `fit_map` does."""
     is_downscaled = width < rgb.shape[1] and height < rgb.shape[0]
     box, size = crop_and_size(Box(0, 0, *rgb.shape[1::-1]), width, height, full_size)

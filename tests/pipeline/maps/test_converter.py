@@ -26,7 +26,9 @@ from pipeline.maps.conditions.edges import EdgeCondition
 from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.maps.conditions.maps import MapKind
 from pipeline.maps.conditions.preprocessing import Preprocessing
+from pipeline.maps.converter import MapConverter
 from pipeline.maps.label_runs import coarse, fill_holes
+from pipeline.maps.labels import LabelConverter
 from pipeline.preprocessing.backends.edges import canny
 from tests.conftest import REPOSITORY
 from tests.support.untrained import save_untrained
@@ -156,6 +158,7 @@ FORMS = {
     "two channels": Form("classes", lambda frame: np.dstack([frame.label] * 2), error="has 2 channels"),
     "a mask": Form("edges", lambda frame: edge(frame)[..., 0] > 0),
     "ones": Form("edges", lambda frame: edge(frame) // 255),
+    "a tensor of ones": Form("edges", lambda frame: torch.from_numpy(edge(frame) // 255)),
     "grey edges": Form("edges", lambda frame: edge(frame).repeat(3, axis=2), FILES),
     "a frame as edges": Form("edges", lambda frame: frame.rgb, error='give the frame of a camera as {"rgb": frame}'),
     **{
@@ -256,6 +259,55 @@ def test_depth_is_judged_without_its_sky_and_only_at_the_start():
     stream, depth = model_of("depth").stream(), metres(street(1)[0])
     depth[: 3 * HEIGHT // 4] = 1000
     assert stream(depth).shape == stream(depth / 100).shape == (HEIGHT, WIDTH, 3)
+
+
+def labels_of(own, palette, *images, instance=None):
+    convert = LabelConverter(palettes.load(own), palette, has_instances=True, tracked_pixels=None)
+    return [convert(np.atleast_3d(image), instance, "label")["label"] for image in images]
+
+
+@pytest.mark.parametrize("order", [(0, 1, 2), (2, 1, 0)])
+def test_small_numbers_of_objects_in_a_tunnel_are_not_taken_for_classes(order):
+    tags = np.uint8([3, 3, 14, 1, 1, 1]).repeat(24).reshape(12, 12)
+    numbers = np.arange(144, dtype=np.uint8).reshape(12, 12) % 12 + 2
+    image = np.dstack([numbers, np.full_like(tags, 77), tags])[..., order]
+    np.testing.assert_array_equal(labels_of("carla", "carla", image), [tags])
+    with pytest.raises(vid2vid.InputError, match="both channel 0 and channel 2 could have the classes"):
+        labels_of("carla", "carla", image[:6])
+
+
+@pytest.mark.parametrize("channels", [1, 3])
+def test_black_and_white_labels_are_read_alike_in_one_channel_and_in_three(channels):
+    ones = np.eye(8, dtype=np.uint8)
+    mask = np.dstack([255 * ones] * channels)
+    np.testing.assert_array_equal(labels_of("carla", {0: "road", 255: "car"}, mask), [1 + 13 * ones])
+    np.testing.assert_array_equal(labels_of("carla", {0: "road", 1: "car"}, mask), [np.where(ones, 255, 1)])
+    np.testing.assert_array_equal(labels_of("object", "", mask), [ones])
+
+
+def test_255_is_void_in_a_video_that_has_shown_both_of_two_classes():
+    ones = np.eye(8, dtype=np.uint8)
+    np.testing.assert_array_equal(labels_of("object", "", ones, 255 * ones), [ones, 255 * ones])
+
+
+def test_objects_in_one_channel_of_a_colour_image_are_not_taken_for_classes():
+    label = np.uint8([1, 2, 3, 14]).repeat(16).reshape(8, 8)
+    with pytest.raises(vid2vid.InputError, match="needs one channel with the ids of objects"):
+        labels_of("carla", "carla", label, instance=np.dstack([label.T, 0 * label, 0 * label]))
+
+
+def test_thin_edges_survive_an_eighth_of_the_size():
+    lines = np.zeros((256, 512), np.uint8)
+    lines[50] = 255
+    scaled = MapConverter(MapKind(EdgeCondition()), "edges", size_for=lambda *_: (64, 32))(lines)["edge"]
+    assert scaled[6].all() and np.count_nonzero(scaled) == 64
+
+
+def test_depth_that_was_stored_in_8_bits_takes_floats_in_its_unit():
+    convert, depth = MapConverter(MapKind(ExtraMapCondition("depth", 1, "uint8", 2, 200)), ""), metres(street(1)[0])
+    with pytest.raises(vid2vid.InputError, match="was trained on 2 to 200"):
+        convert(1000 * depth)
+    np.testing.assert_array_equal(convert(depth)["depth"], depth)
 
 
 def test_a_class_without_a_name_is_filled_in():
