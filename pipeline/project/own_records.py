@@ -1,6 +1,7 @@
 """Compares results of an earlier release with what they record of themselves: made_by.json, and a clip's attributes."""
 
 import json
+from pathlib import Path
 from typing import Any
 
 from pipeline import params, paths, weights
@@ -24,7 +25,11 @@ def is_proven(planned: StagePlan) -> bool:
     trained = "train_image_generator" if keys.stage.name == "train_image_generator" else "train"
     record = provenance.read(paths.networks(paths.stage(keys.dataset, trained)))
     if keys.stage.name == trained:
-        return "settings" in record and not is_disproven(planned)
+        p = keys.entry.train
+        are_recorded = all(
+            _recorded_hash(record, file, p) for file in (p.loss_files() | p.discriminator_files()).values()
+        )
+        return "settings" in record and are_recorded and not is_disproven(planned)
     has_same_footage = record.get("footage") == footage_hash(raw_files.last_scan(keys.dataset))
     return keys.stage.name in _up_to("train") and has_same_footage and _settings_agree(planned, record)
 
@@ -37,14 +42,20 @@ def is_disproven(planned: StagePlan) -> bool:
         return False
     (inputs,) = planned.inputs.values()
     start = [weights.sha256_of(p.initial_weights)] if p.initial_weights and keys.stage.name == "train" else []
-    code = {provenance.copy_name(file, p.generator.path or file): name for name, file in p.own_files().items()}
     hashes = p.own_hashes()
     return not (
         record["dataset"]["key"] == inputs["dataset"].get("train", "")
         and [*record["initial_weights"].values()] == start
-        and all(record["own_files"].get(copy, hashes[name]) == hashes[name] for copy, name in code.items())
+        and all(_recorded_hash(record, file, p) in ("", hashes[name]) for name, file in p.own_files().items())
         and _settings_agree(planned, record)
     )
+
+
+def _recorded_hash(record: dict[str, Any], file: Path, p: params.Train) -> str:
+    """Returns "" if a file of the user's code is not recorded. Only the files of a generator are copied."""
+    is_copied = p.generator.path and file in p.generator.own_files().values()
+    name = provenance.copy_name(file, p.generator.path or file) if is_copied else portable(str(file))
+    return str(record.get("own_files", {}).get(name, ""))
 
 
 def _up_to(stage: str) -> set[str]:
@@ -57,7 +68,9 @@ def _settings_agree(planned: StagePlan, record: dict[str, Any]) -> bool:
     used = (STAGES[name] for name in _up_to(keys.stage.name) if manifest.read(paths.stage(keys.dataset, name)))
     names = {name for stage in used for name in stage.section_names()} - {"source", "extra_maps"}
     # A record leaves out the name of its dataset, and the imports that `update` has added.
-    settings = merge({"segmentation": {"weights_from": keys.dataset}}, record.get("settings", {}))
+    settings = merge(
+        {"segmentation": {"weights_from": keys.entry.segmentation.weights_from}}, record.get("settings", {})
+    )
     settings = merge(settings, {"train": {"generator": {"code": keys.entry.train.generator.code}}})
     return _sections_agree({name: settings.get(name) or {} for name in names}, keys.entry)
 
