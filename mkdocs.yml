@@ -36,6 +36,7 @@ nav:
       - docs/guide/training.md
       - docs/guide/evaluate.md
       - docs/guide/inference.md
+      - docs/guide/simulator.md
       - docs/guide/reference-frame.md
       - docs/guide/custom-code.md
       - docs/guide/paper.md

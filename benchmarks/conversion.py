@@ -24,7 +24,7 @@ from pipeline.inference import frame_maker
 MODEL = PARAMS.parent / "pretrained/street-2k"
 CARLA = np.uint8([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 14, 24, 3, 3, 3, 3, 14, 14, 14])
 """The tag of each class of the renderer."""
-STREET = {"city": 2, "seed": 11, "num_frames": 8}
+STREET: dict[str, Any] = {"city": 2, "seed": 11, "num_frames": 8}
 
 
 def main() -> None:

@@ -10,23 +10,27 @@ from unittest import mock
 
 import pytest
 
+import vid2vid
 from benchmarks import (
     conversion,
     damaged_videos,
     frame_loop,
     fresh_streets,
     networks,
+    onnx_export,
     resolution,
     street_2k,
     synthesis,
     training_step,
 )
 from pipeline import params, paths
+from pipeline.__main__ import main
 from pipeline.io import video
 from pipeline.params.metrics import REAL
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params
 from tests.support.quick_bfloat16 import QuickBfloat16
 from tests.support.torch_settings import torch_settings  # noqa: F401
+from tests.support.untrained import save_untrained
 from tests.support.video_frames import pan
 
 NEED_A_GPU = {"gpu_check", "nvidia_step"}
@@ -131,3 +135,12 @@ def test_a_trained_model_is_compared_with_its_baseline(row, method, tmp_path, mo
         model, baseline = printed_rows(resolution, tmp_path, row, "--threads", 1)
     assert (model["method"], baseline["method"]) == ("vid2vid", method)
     assert float(baseline["PSNR"]) > 25 and float(model["PSNR"]) > 20  # noise of sigma 20 leaves 22.1 dB
+
+
+@pytest.mark.slow
+def test_onnx_export(tmp_path) -> None:
+    kind = vid2vid.load(REPOSITORY / "pretrained/street").kind
+    save_untrained(tmp_path / "model", kind, each_alone=True, scales=1)
+    main(f"export {tmp_path}/model {tmp_path}/onnx --onnx --no-page --size 64x32".split())
+    output = printed(onnx_export, tmp_path / "model", tmp_path / "onnx", "--frames", 3)
+    assert re.search(r"\| ONNX \| \d+ \|.*differ by up to [01] levels", output, re.DOTALL)

@@ -138,7 +138,8 @@ def test_python_examples(project):
     """With a smaller street."""
     save_model_of_edges_and_video("anna")
     names = {}
-    for code in examples("docs/reference/python.md", "python"):
+    streams = (code for code in examples("docs/guide/simulator.md", "python") if "run_model" not in code)
+    for code in (*examples("docs/reference/python.md", "python"), *streams):
         exec(code.replace("num_frames=60, width=256, height=128", "num_frames=3, width=128, height=64"), names)
 
     result = vid2vid.read_video("out.mp4")

@@ -147,9 +147,11 @@ def _add_export(commands: Commands) -> None:
     export.add_argument("model", help="NAME of a dataset, NAME@latest, NAME@STEP, or the folder of a model")
     export.add_argument("folder", type=Path)
     export.add_argument(
-        "--onnx", action="store_true", help="write ONNX files, and a web page that runs the model in the browser"
+        "--onnx", action="store_true", help="write ONNX files, run_model.py, and a web page that runs them"
     )
-    export.add_argument("--size", metavar="WIDTHxHEIGHT", help="with --onnx: see `play`")
+    export.add_argument("--size", metavar="WIDTHxHEIGHT", help="with --onnx: that of the maps; default: as in training")
+    export.add_argument("--palette", default="", help=f"with --onnx, for the labels that it will get: {PALETTE_HELP}")
+    export.add_argument("--no-page", action="store_true", help="with --onnx: write no web page and no example maps")
     export.add_argument(
         "--licence", "--license", help="what others may do with the model, for its card: cc-by-4.0, apache-2.0, ..."
     )

@@ -7,7 +7,7 @@ from contextlib import suppress
 from pathlib import Path
 
 from pipeline import applications, paths
-from pipeline.commands import export_code, model_card, pretrained
+from pipeline.commands import export_code, export_onnx, model_card, pretrained
 from pipeline.engine.checkpoints import model_status, named_models
 from pipeline.errors import InputError
 from pipeline.inference import provenance
@@ -16,19 +16,28 @@ from pipeline.inference.generator import is_custom
 from pipeline.io import outputs
 from pipeline.params.file import load
 from pipeline.runtime.progress import notice
-from pipeline.web.play import page
-from pipeline.web.play.model import TrainedModel, parse_size
 
 
 @outputs.clean_up_on_signals()
-def export(model: str, folder: Path, onnx: bool, size: str | None, licence: str | None = None) -> None:
-    """Copies a trained model to a folder, with a model card. With `onnx`, converts it and adds a web page."""
+def export(
+    model: str,
+    folder: Path,
+    onnx: bool,
+    size: str | None,
+    licence: str | None = None,
+    palette: str = "",
+    no_page: bool = False,
+) -> None:
+    """Copies a trained model to a folder, with a model card. With `onnx`, converts it instead."""
     if onnx:
+        if licence:
+            raise InputError("--licence is for the model card, which --onnx does not write")
         if model in project_datasets(required=False):
             model_status.require_current(model, "train")
-        return _export_onnx(model, folder, size, licence)
-    if size:
-        raise InputError("--size needs --onnx")
+        return export_onnx.write(model, folder, size=size, palette=palette, has_page=not no_page)
+    for option, value in {"--size": size, "--palette": palette, "--no-page": no_page}.items():
+        if value:
+            raise InputError(f"{option} needs --onnx")
     source = named_models.find_model(model)
     _require_no_excluded_references(source)
     if source.entry and not source.step:
@@ -97,15 +106,3 @@ def _commit() -> str:
     with suppress(OSError, subprocess.CalledProcessError):
         return subprocess.check_output(command, text=True, stderr=subprocess.DEVNULL).strip()
     return provenance.UNKNOWN
-
-
-def _export_onnx(model: str, folder: Path, size: str | None, licence: str | None) -> None:
-    if licence:
-        raise InputError("--licence is for the model card, which --onnx does not write")
-    outputs.require_new_folder("FOLDER", folder)
-    trained = TrainedModel(model, parse_size(size), "onnx")
-    print("converting the model to ONNX takes about a minute", flush=True)
-    with outputs.writing_folder(folder) as unfinished:
-        trained.write(unfinished)
-        page.write(unfinished)
-    print(f"{folder} is ready. Try it: python -m http.server -b 127.0.0.1 -d {folder}, then open http://127.0.0.1:8000")

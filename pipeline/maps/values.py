@@ -82,8 +82,8 @@ def as_pictures(frames: Iterable[Any]) -> Iterator[Picture]:
 
 def in_unit(image: np.ndarray, kind: ExtraMapCondition, what: str) -> np.ndarray:
     """Returns a new array with the channels and the unit of the training. An image may have another type."""
-    whites = (255,) if kind.dtype == "uint8" else (1, 65535) if kind.name == INPUT else ()
-    is_picture = kind.low == 0 and kind.high in whites and not kind.inverse
+    is_image = kind.high == 255 if kind.dtype == "uint8" else kind.name == INPUT and kind.high in (1, 65535)
+    is_picture = is_image and kind.low == 0 and not kind.inverse
     is_other_type = image.dtype.name != kind.dtype and {image.dtype.kind, np.dtype(kind.dtype).kind} != {"f"}
     if is_picture and is_other_type:
         notice(f"{kind.name} has {image.dtype}, so it is scaled to the model's 0 to {kind.high:g}")

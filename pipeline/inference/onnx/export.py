@@ -1,6 +1,7 @@
 """`vid2vid export MODEL FOLDER --onnx`: writes the step of a generator as ONNX, with all that is needed to run it.
 
 first.onnx, next.onnx   the step for a video's first frame, and for all others
+opening.onnx            the step between them, while an image generator makes the frames
 model.json              the inputs and their order, classes, and the frame rate
 label.bin, ...          maps to begin with: arrays as in model.json, compressed by zlib
 things_label.bin, ...   maps of objects to add, one in each frame
@@ -12,11 +13,12 @@ The weights stay in float32, so that the frames are exact, and the same file run
 """
 
 import copy
+import inspect
 import json
-import shutil
+import re
 import warnings
 import zlib
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any
 
@@ -25,10 +27,12 @@ import torch
 
 from pipeline.inference.appearances import VARIANTS, appearance_tables
 from pipeline.inference.examples import OBJECTS, ExampleMaps
-from pipeline.inference.generator import TrainedGenerator
+from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
+from pipeline.inference.onnx import run_model
 from pipeline.inference.onnx.graph import join_convolutions, with_exported_norms
 from pipeline.inference.onnx.quantization import quantize
 from pipeline.inference.onnx.step_module import StepModule
+from pipeline.maps import label_runs
 from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.runtime.progress import notice
 from pipeline.vision import visualize
@@ -41,39 +45,62 @@ APPEARANCES = 6
 
 
 def write(
-    generator: TrainedGenerator, example: ExampleMaps, folder: Path, about: dict[str, Any], *, fast: bool = False
+    generator: TrainedGenerator,
+    example: ExampleMaps,
+    folder: Path,
+    about: dict[str, Any],
+    *,
+    fast: bool = False,
+    opener: TrainedImageGenerator | None = None,
+    has_example: bool = True,
 ) -> None:
-    """Writes the model and its example. `about` is added to the description.
+    """Writes the model, and its example if it `has_example`. `about` is added to the description.
 
     `fast`: for this computer's processor, and not for browsers.
-    Frames look the same, but are not exactly those of PyTorch.
+    Frames look the same, but are not exactly those of PyTorch. `opener` makes the first frames of a shot.
     """
-    arrays = describe(generator, example, folder, about)
-    write_steps(generator, {name: torch.from_numpy(values[0]) for name, values in arrays.items()}, folder, fast)
+    describe(generator, example, folder, about | {"steps": step_files(generator, opener)}, has_example=has_example)
+    write_steps(generator, first_inputs(generator, example), folder, fast=fast, opener=opener)
     if fast:
         try:
             quantize(folder)
         except Exception as error:  # ONNX Runtime's errors have no common class
             notice(f"the model stays in float32, which is slower, because ONNX Runtime cannot quantize it: {error}")
-    shutil.copyfile(Path(__file__).with_name("run_model.py"), folder / "run_model.py")
+    (folder / "run_model.py").write_text(_runner_source(), encoding="utf-8")
 
 
-def describe(
-    generator: TrainedGenerator, example: ExampleMaps, folder: Path, about: dict[str, Any]
-) -> dict[str, np.ndarray]:
-    """Writes all but the model itself, which takes no time. Returns the maps of the example."""
-    folder.mkdir(parents=True, exist_ok=True)
+def _runner_source() -> str:
+    """Returns run_model.py, with the converter's code in place of its import."""
+    runner, converter = (inspect.getsource(module) for module in (run_model, label_runs))
+    return re.sub(rf"from {label_runs.__name__} import .*\n", lambda _: converter.split('"""', 2)[2].lstrip(), runner)
+
+
+def _arrays(generator: TrainedGenerator, example: ExampleMaps) -> dict[str, np.ndarray]:
     arrays = {name: as_input(values) for name, values in example.maps.items()}
     if generator.mixtures:
         arrays["looks"] = appearance_tables(generator.mixtures, generator.kind.num_labels, APPEARANCES)
     elif generator.looks:
         arrays["looks"] = np.array(generator.looks, np.float32).repeat(VARIANTS, axis=1)
+    return arrays
+
+
+def first_inputs(generator: TrainedGenerator, example: ExampleMaps) -> dict[str, torch.Tensor]:
+    return {name: torch.from_numpy(values[0]) for name, values in _arrays(generator, example).items()}
+
+
+def describe(
+    generator: TrainedGenerator, example: ExampleMaps, folder: Path, about: dict[str, Any], *, has_example: bool = True
+) -> None:
+    """Writes all but the model itself, which takes no time."""
+    folder.mkdir(parents=True, exist_ok=True)
+    arrays = _arrays(generator, example)
+    example = example if has_example else replace(example, still=None, objects={})
     inputs = {
         name: {"type": values.dtype.name, "count": len(values), "shape": values.shape[1:]}
         for name, values in arrays.items()
     }
-    for name, values in arrays.items():
-        _write_array(values, folder / f"{name}.bin")
+    for name in arrays if has_example else arrays.keys() & {"looks"}:
+        _write_array(arrays[name], folder / f"{name}.bin")
     for name, values in example.objects.items():
         _write_array(as_input(values), folder / f"{OBJECTS}{name}.bin")
     if example.still is not None:
@@ -93,7 +120,6 @@ def describe(
         **about,
     }
     (folder / "model.json").write_text(json.dumps(description, indent=1))
-    return arrays
 
 
 def as_input(values: np.ndarray) -> np.ndarray:
@@ -105,23 +131,36 @@ def _write_array(values: np.ndarray, path: Path) -> None:
     path.write_bytes(zlib.compress(np.ascontiguousarray(values).tobytes()))
 
 
-def step_files(generator: TrainedGenerator) -> list[str]:
-    """Returns the names of the ONNX files that this generator needs."""
-    has_state = bool(StepModule(generator, first=True).state())
-    return ["first.onnx", "next.onnx"] if has_state else ["first.onnx"]
+def step_files(generator: TrainedGenerator, opener: TrainedImageGenerator | None = None) -> list[str]:
+    """Returns the ONNX file of each of the first frames. The last is also that of all later ones."""
+    if not StepModule(generator, first=True).state():
+        return ["first.onnx"]
+    return ["first.onnx", *["opening.onnx"] * (generator.network.past_frames - 1 if opener else 0), "next.onnx"]
 
 
-def write_steps(generator: TrainedGenerator, inputs: dict[str, torch.Tensor], folder: Path, fast: bool) -> None:
-    """Writes first.onnx and next.onnx. `inputs` are those of one frame, and give their shapes."""
+def write_steps(
+    generator: TrainedGenerator,
+    inputs: dict[str, torch.Tensor],
+    folder: Path,
+    *,
+    fast: bool = False,
+    opener: TrainedImageGenerator | None = None,
+    prefix: str = "",
+) -> list[str]:
+    """Writes the ONNX files, and returns their names. `inputs` are those of one frame, and give their shapes."""
+
+    def exportable(network: torch.nn.Module) -> torch.nn.Module:
+        return with_exported_norms(copy.deepcopy(network).to(memory_format=torch.contiguous_format), fast=fast)
+
     with torch.inference_mode():
         step = StepModule(generator, first=True)
         _, *state = step(*(inputs[name] for name in step.inputs()))
-    for name in step_files(generator):
-        step = StepModule(generator, first=name == "first.onnx")
+    names = step_files(generator, opener)
+    for name in dict.fromkeys(names):
+        image_network = exportable(opener.network) if opener and name != names[-1] else None
+        step = StepModule(generator, first=name == "first.onnx", opener=image_network)
         given = inputs | dict(zip(step.state(), (x.clone() for x in state), strict=True))
-        step.network = with_exported_norms(
-            copy.deepcopy(generator.network).to(memory_format=torch.contiguous_format), fast=fast
-        )
+        step.network = exportable(generator.network)
         with warnings.catch_warnings(action="ignore"):  # about the exporter's own code
             program = torch.onnx.export(
                 step,
@@ -133,5 +172,6 @@ def write_steps(generator: TrainedGenerator, inputs: dict[str, torch.Tensor], fo
                 verbose=False,
             )
         assert program is not None
-        program.save(folder / name)
-        join_convolutions(folder / name)
+        program.save(folder / f"{prefix}{name}")
+        join_convolutions(folder / f"{prefix}{name}")
+    return [prefix + name for name in names]

@@ -61,9 +61,9 @@ class TrainedModel:
             raise InputError(f"{name} takes a reference frame, which play and --onnx cannot give it: use synthesize")
         self.kind: MapKind = self.generator.kind
         require_ability(self.model_type, ability, self.name)
-        if isinstance(self.generator.network, RefinedGenerator):
+        if isinstance(self.generator.network, RefinedGenerator) and not self._is_published:
             self._drop_refiner(self.generator.network)
-        if self.folder.first_frames:
+        if self.folder.first_frames and not self._is_published:
             notice(
                 f"{self.name} has not learned to begin a video, and its image generator is not used here, "
                 "so the first frames are worse than those of `vid2vid synthesize`"
@@ -77,7 +77,7 @@ class TrainedModel:
         """The refiner is too slow to run live."""
         if network.coarse is None:
             raise InputError(
-                f"{self.name} has only a refiner, which cannot be played or exported to ONNX: "
+                f"{self.name} has only a refiner, which cannot be played: "
                 "use `vid2vid synthesize`, or train a model with `vid2vid new --resolution low`"
             )
         network.refiner = None
@@ -88,21 +88,21 @@ class TrainedModel:
 
     def write(self, folder: Path, *, fast: bool = False) -> None:
         """Exports the model. `folder` must not exist yet. `fast`: see `export.write`."""
-        export.write(self.generator, self._example(), folder, self._description(), fast=fast)
+        export.write(self.generator, self.example(), folder, self.description(), fast=fast)
 
     def start(self, folder: Path) -> StepByStep:
         """Returns the model as it can run before it is exported. Writes all but the exported model to `folder`."""
-        export.describe(self.generator, self._example(), folder, self._description() | {"converting": True})
+        export.describe(self.generator, self.example(), folder, self.description() | {"converting": True})
         return StepByStep(self.generator, json.loads((folder / "model.json").read_text()))
 
-    def _example(self) -> ExampleMaps:
+    def example(self) -> ExampleMaps:
         if self.entry:
             self.folder.require_same_classes(self.kind)
             return (examples.for_export if self._is_published else examples.from_dataset)(self.name, self.kind)
         example = self.shared or examples.without_dataset(self.kind, *self.size)
         return replace(example, still=None) if self._is_published else example
 
-    def _description(self) -> dict[str, Any]:
+    def description(self) -> dict[str, Any]:
         return {
             "name": self.name,
             "people": self.kind.shows_person,
@@ -157,7 +157,7 @@ class TrainedModel:
         }
         used = ("generator.json", "generator.safetensors", *([examples.FILE] if self.shared else []))
         files = {name: hashing.file_sha256(self.networks / name) for name in used}
-        return hashing.key_of({**code, **files, "size": self.size, "about": self._description()})
+        return hashing.key_of({**code, **files, "size": self.size, "about": self.description()})
 
     def backdrop(self) -> Callable[[np.ndarray], np.ndarray] | None:
         """Returns `Model.backdrop` for the size at which the model is played."""

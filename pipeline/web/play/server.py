@@ -77,7 +77,7 @@ def application(
 
     `place`: the trained model, if it can render a film at the size of its footage.
     """
-    player = player or Player(Model(folder))
+    player = player or Player(Model(folder, for_page=True))
     described = player.model.about["inputs"]
     inputs = np.dtype([(name, array["type"], tuple(array["shape"])) for name, array in described.items()])
 

@@ -74,7 +74,8 @@ def test_an_export_has_nothing_of_excluded_clips(shared):
 
 
 def test_a_web_page_has_no_real_frame_and_is_served_locally(shared, monkeypatch, capsys):
-    monkeypatch.setattr("pipeline.inference.onnx.export.write_steps", lambda *_: None)
+    monkeypatch.setattr("pipeline.inference.onnx.export.write_steps", lambda *_, **__: None)
+    monkeypatch.setattr("pipeline.commands.export_onnx._compare", lambda *_: "")
     monkeypatch.setattr("pipeline.web.play.page.write", lambda _: None)
     main(["export", "smoke", "site", "--onnx"])
     assert not Path("site/still.png").exists() and "http.server -b 127.0.0.1 " in capsys.readouterr().out

@@ -112,8 +112,10 @@ def test_an_upscaling_model_returns_its_input_times_the_ratio_of_its_pairs(capsy
     (first, *_) = vid2vid.load("model").translate(small := scaled(colour(1), 37, 21))
     assert abs(first - cv2.resize(small[0], (74, 42), interpolation=cv2.INTER_CUBIC).astype(int)).max() <= 1
     assert size_of_result("mine", 21, 37) == (42, 74)
-    with pytest.raises(SystemExit, match="--resolution low"):
-        main(["export", "mine", "onnx", "--onnx"])
+    main(["export", "mine", "onnx", "--onnx", "--no-page", "--size", "74x42"])
+    assert (
+        abs(Model("onnx")(cv2.resize(small[0], (74, 42), interpolation=cv2.INTER_CUBIC)) - first.astype(int)).max() <= 1
+    )
     with pytest.raises(InputError, match="--resolution low"):
         run("tables")
 
@@ -162,10 +164,9 @@ def test_an_edge_model_with_a_refiner_works_with_the_other_commands(capsys):
     run("tables")
     assert "shorter side of about 32 pixels" in (paths.stage("mine", "tables") / "index.html").read_text()
     main(["export", "mine", "onnx", "--onnx"])
-    assert "runs without its refiner" in capsys.readouterr().err
-    edges = [cv2.Canny(frame, 100, 200)[..., None] for frame in scaled(grey(1, 3), 96, 64)]
-    exported, coarse = Model(Path("onnx")), vid2vid.load("mine@1").generate(edges)
-    assert all(abs(exported.frame(edge=edge).astype(int) - next(coarse)).mean() < 1 for edge in edges)
+    edges = [cv2.Canny(frame, 100, 200) for frame in scaled(grey(1, 3), 96, 64)]
+    for name, exported in {"mine": Model("onnx"), "mine@1": Model("onnx", for_page=True)}.items():
+        assert abs(np.array([*map(exported, edges)], int) - [*vid2vid.load(name).generate(edges)]).mean() < 0.1
 
 
 @pytest.mark.slow

@@ -18,7 +18,9 @@ async function load(device) {
   ort.env.logLevel = 'error';
   Tensor = ort.Tensor;
   steps = [];
-  for (const file of about.steps) steps.push(await ort.InferenceSession.create(file, { executionProviders: [device] }));
+  for (const file of about.page_steps ?? about.steps) {
+    steps.push(await ort.InferenceSession.create(file, { executionProviders: [device] }));
+  }
 }
 
 async function frame(maps, video) {

@@ -51,8 +51,8 @@ def started(tmp_path, monkeypatch):
 @pytest.mark.slow
 def test_a_model_is_exported_once_and_again_after_a_training(tmp_path, monkeypatch, started):
     exports = []
-    monkeypatch.setattr(export, "write_steps", lambda *_: exports.append("an export takes seconds") or [])
-    monkeypatch.setattr(export, "step_files", lambda _: [])
+    monkeypatch.setattr(export, "write_steps", lambda *_, **__: exports.append("an export takes seconds") or [])
+    monkeypatch.setattr(export, "step_files", lambda *_: [])
     Trained(tmp_path, {"face"}, foreground=False)
     for size, number in (("64x32", 1), ("64x32", 1), ("96x48", 2), ("96x48", 2)):
         client = started("train", size)
@@ -69,7 +69,7 @@ def test_a_model_is_exported_once_and_again_after_a_training(tmp_path, monkeypat
 
 
 def test_a_model_that_cannot_be_quantized_is_exported_all_the_same(tmp_path, monkeypatch, started, capsys):
-    monkeypatch.setattr(export, "write_steps", lambda *_: None)  # so there is no file to quantize
+    monkeypatch.setattr(export, "write_steps", lambda *_, **__: None)  # so there is no file to quantize
     Trained(tmp_path, {"labels"})
     started("train", "64x32")
     assert TrainedModel("train", (64, 32)).find_export()
