@@ -33,7 +33,7 @@ def test_a_new_project_gets_its_report_with_its_own_back_end(project, tmp_path_f
     python("-m", "pipeline", "new", "--like", "smoke", "--name", "smoke")
     change_params(paths.PARAMS, {"machine": {"threads": 1}, "datasets": {"smoke": {"edges": {"backend": "mine.py"}}}})
     change_params(paths.PARAMS, {"evaluate": {"pairs": 1}})
-    Path("mine.py").write_text("def build():\n    return lambda rgb: rgb[..., :1] * 0 + 1\n")
+    Path("mine.py").write_text("def build():\n    return lambda rgb: rgb[..., :1] % 2\n")
     python("-m", "pipeline", "run", "smoke")
     assert arrays.reading(next(paths.stage("smoke", "edges").glob("*/edges.zip")))["edge"][0].max() == 1
     assert "This video was made from" in Path("reports/smoke/index.html").read_text()

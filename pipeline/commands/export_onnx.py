@@ -57,10 +57,10 @@ def _palette_tables(model: MapModel, palette: str) -> dict[str, Any] | None:
         return None
     table = LabelConverter(model.kind.palette, palette, has_instances=False, tracked_pixels=None).table
     if palette and table.remarks:
-        notice(f"Classes that the model lacks are replaced: {', '.join(table.remarks.values())}")
+        notice(f"Classes that the model has not learned are replaced: {', '.join(table.remarks.values())}")
     unmatched = {id_: f"the class {name} (id {id_})" for id_, name in table.names.items() if id_ not in table.targets}
     targets = table.targets | dict.fromkeys((-1, 2**16 - 1), table.targets[VOID])
-    return {"name": table.given.name, "targets": targets, "unmatched": unmatched}
+    return {"name": Path(palette).name or table.given.name, "targets": targets, "unmatched": unmatched}
 
 
 def _at_size(example: ExampleMaps, model: MapModel, size: Size | None) -> ExampleMaps:
@@ -69,7 +69,10 @@ def _at_size(example: ExampleMaps, model: MapModel, size: Size | None) -> Exampl
     assert size
     has_refiner = isinstance(model.generator.network, RefinedGenerator)
     if model.training_size() and not has_refiner and min(size) >= FAR_SIZE * min(example.size):
-        notice(f"warning: {model.name} has learned {example.size[0]}x{example.size[1]}, so large frames get streaks")
+        width, height = (round(side * min(example.size) / min(size)) for side in size)
+        notice(
+            f"warning: {model.name} has learned smaller frames, so these get streaks: prefer --size {width}x{height}"
+        )
     convert = model.map_converter(model.kind.palette or "", lambda *_: size)
     frames = [convert(dict(zip(example.maps, maps, strict=True))) for maps in zip(*example.maps.values(), strict=True)]
     maps = {name: np.stack([one[name] for one in frames]) for name in example.maps}

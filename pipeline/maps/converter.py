@@ -93,7 +93,8 @@ class MapConverter:
         if not set(names) - optional <= present <= set(names):
             wanted = ", ".join(f"{name} (optional)" if name in optional else name for name in names)
             raise InputError(
-                f"{self._model} was trained on {self._kind}: each frame needs the images {wanted}, and no others"
+                f"{self._model} was trained on {self._kind}: each frame needs the images {wanted}, and no others; "
+                "a stream also takes a camera's frame as rgb"
             )
         return {name: maps[name] for name in names if name in present}
 

@@ -71,7 +71,9 @@ class ClassTable:
                 f"name a palette that has it, or give unknown pixels the id {VOID}"
             )
         if occurring := [id_ for id_ in sorted(self.remarks) if id_ in ids]:
-            notice(f"Classes that the model lacks are replaced: {', '.join(map(self.remarks.pop, occurring))}")
+            notice(
+                f"Classes that the model has not learned are replaced: {', '.join(map(self.remarks.pop, occurring))}"
+            )
         return np.array([self.targets[id_] for id_ in ids.tolist()])
 
 

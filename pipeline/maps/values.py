@@ -22,6 +22,8 @@ MANY_CLIPPED = 0.05
 
 def as_image(given: Any, what: str, channels: int = 3) -> np.ndarray:
     """Returns an array or a tensor as `h w c`, perhaps as a view. It may have a batch of 1, and its channels first."""
+    if given is None:
+        raise InputError(f"{what} is None: check that the camera has given a frame")
     if hasattr(given, "detach"):
         given = given.detach().cpu()
         given = given.float() if given.is_floating_point() else given  # NumPy has no bfloat16

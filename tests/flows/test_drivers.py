@@ -18,7 +18,7 @@ from tests.conftest import AT_START, IN_PROCESS, REPOSITORY, change_params
 pytestmark = pytest.mark.server
 
 CANNY = "pipeline/preprocessing/backends/edges/canny.py"
-BACKEND = "def build(weights: str):\n    return lambda rgb: rgb[..., :1] * 0 + int(open(weights).read())\n"
+BACKEND = "def build(weights: str):\n    return lambda rgb: rgb[..., :1] % 2 * int(open(weights).read())\n"
 ONLY_EDGES = {
     "source": {"train_clips": 1},
     **{stage: {"backend": None} for stage in ("segmentation", "instances", "optical_flow")},
@@ -57,7 +57,7 @@ class Folders:
 
     def edges(self, dataset: str) -> set[int]:
         (file,) = self.project.glob(f"data/{dataset}/edges/train*/edges.zip")
-        return set(arrays.reading(file)["edge"][0].flat)
+        return set(arrays.reading(file)["edge"][0].flat) - {0}
 
 
 @pytest.fixture(scope="module")
@@ -116,7 +116,7 @@ def test_edited_code(folders, check, where):
     if where == "in the clone":
         folders.project = folders.code
     with (folders.code / CANNY).open("a") as file:
-        file.write("\n\ndef build():\n    return lambda rgb: rgb[..., :1] * 0 + 7\n")
+        file.write("\n\ndef build():\n    return lambda rgb: rgb[..., :1] % 2 * 7\n")
     check("smoke", ["edges", "dataset"], f"{CANNY} has changed")
     assert folders.edges("smoke") == {7}
 

@@ -23,6 +23,7 @@ from pipeline.maps.label_runs import HOLE, Runs, coarse, fill_holes, object_ids
 
 GPU_PROVIDERS = ("CUDAExecutionProvider", "TensorrtExecutionProvider")
 TIMED_FRAMES = 101
+PALETTE_ADVICE = "give the channel with the classes, or export the model with the --palette of these labels"
 
 
 class Model:
@@ -92,7 +93,9 @@ class Model:
     def _checked(self, name: str, values: np.ndarray) -> np.ndarray:
         shape = tuple(self._inputs[name]["shape"])
         if shape not in (values.shape, (*values.shape, 1)) and values.shape != (*shape, 1):
-            raise ValueError(f"{name} has the shape {values.shape}, but the model was exported for {shape}")
+            is_same_size = values.shape[:2] == shape[:2]
+            remedy = "choose its channels, as in image[..., 2]" if is_same_size else "scale it, or export with --size"
+            raise ValueError(f"{name} has the shape {values.shape}, but the model was exported for {shape}: {remedy}")
         trained_type = next((one["dtype"] for one in self.about["extra_maps"] if one["name"] == name), "uint8")
         if name in ("label", "instance"):
             if values.dtype.kind not in "iu":
@@ -107,7 +110,7 @@ class Model:
         if unknown := [palette["unmatched"].get(id_, id_) for id_ in ids if id_ not in palette["targets"]]:
             raise ValueError(
                 f"label has {', '.join(unknown)}, for which the palette {palette['name']} has no class of the model: "
-                "export the model again, with the --palette of these labels"
+                f"{PALETTE_ADVICE}"
             )
         targets = np.array([palette["targets"][id_] for id_ in ids])
         label = runs.paint(targets.astype(np.uint8))
@@ -120,7 +123,7 @@ class Model:
         maps = [label, objects]
         if HOLE in targets and not fill_holes(runs.paint(targets == HOLE), coarse(label) != void, maps):
             if not self._last:
-                raise ValueError("label has no class that the model knows: export it with the right --palette")
+                raise ValueError(f"label has no class that the model knows: {PALETTE_ADVICE}")
             maps = self._last  # the camera is inside of an unknown object
         self._last = maps
         return maps
@@ -159,6 +162,7 @@ def main() -> None:
         rgb = model.frame(**maps, **model._looks)
         milliseconds.append(1000 * (perf_counter() - start))
         frames += [rgb] * has_example
+        print(f"frame {len(milliseconds)}: {milliseconds[-1]:.0f} ms ", end="\r", file=sys.stderr)
     median, slow = np.percentile(milliseconds[1:] or milliseconds, (50, 99))
     print(f"first frame: {milliseconds[0]:.1f} ms; others: median {median:.1f} ms, 99th percentile {slow:.1f} ms")
     if has_example:

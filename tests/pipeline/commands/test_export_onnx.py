@@ -66,7 +66,7 @@ def test_holes_and_instances_are_those_of_python(without_steps, seed, dtype, has
 @pytest.mark.parametrize(
     ("maps", "message"),
     [
-        (np.full((HEIGHT, WIDTH), 99), "label has 99, for which the palette carla.* has no class"),
+        (np.full((HEIGHT, WIDTH), 99), "label has 99, for which the palette carla has no class"),
         (np.zeros((HEIGHT, WIDTH), int), "label has no class that the model knows"),
         (np.ones((WIDTH, HEIGHT), int), rf"label has the shape \({WIDTH}, {HEIGHT}\), but .* \({HEIGHT}, {WIDTH}\)"),
         (np.ones((HEIGHT, WIDTH)), "label has float64, but needs integers"),
@@ -102,7 +102,7 @@ def test_a_model_of_the_paper_begins_each_shot_with_its_image_generator(project,
     assert "In 6 frames with a cut, ONNX differs from PyTorch by up to" in capsys.readouterr().out
     ids = np.uint8([class_.id for class_ in street.kind.palette.classes])
     world = sample_world.render(city=1, seed=1, num_frames=8, width=48, height=32)
-    runner, stream = exported_runner(Path("out")), vid2vid.load("train").stream()
+    runner, stream = exported_runner(Path("out")), vid2vid.load("train").stream(palette=street.kind.palette.name)
     for t, frame in enumerate(world):
         if t == 5:
             runner.reset(), stream.reset()
