@@ -122,7 +122,7 @@ def test_edited_code(folders, check, where):
 
 
 def test_an_edited_back_end(folders, check):
-    (folders.project / "mine.py").write_text(BACKEND.replace("* 0 +", "* 0 + 1 +"))
+    (folders.project / "mine.py").write_text(BACKEND.replace("read())", "read()) + rgb[..., :1] % 2"))
     check("own", ["edges", "dataset"], "mine.py has changed")
     assert folders.edges("own") == {6}
 
@@ -151,7 +151,7 @@ def test_a_drive_without_locks(folders, check, tmp_path):
 
 
 def test_a_deployment_can_be_a_trial(folders, server):
-    (folders.project / "mine.py").write_text(BACKEND.replace("rgb[..., :1] * 0", "1 / 0"))
+    (folders.project / "mine.py").write_text(BACKEND.replace("rgb[..., :1] % 2", "1 / 0"))
     lock = (folders.project / "dvc.lock").read_text()
     script = folders.project / "script.py"  # the workers must not run it again
     script.write_text(DEPLOYMENT.replace("return_state", "trial=True, return_state"))
@@ -182,7 +182,7 @@ def test_dvc_repro_computes_nothing_after_a_run_and_notices_what_the_settings_na
     assert computed() == ["scan"]
     (folders.project / "level.txt").write_text("9")
     assert computed() == ["scan", "edges", "dataset"] and folders.edges("own") == {9}
-    (folders.project / "mine.py").write_text(BACKEND.replace("* 0 +", "* 0 + 1 +"))
+    (folders.project / "mine.py").write_text(BACKEND.replace("read())", "read()) + rgb[..., :1] % 2"))
     assert computed() == ["scan", "edges", "dataset"] and folders.edges("own") == {10}
 
 
