@@ -29,7 +29,7 @@ from pipeline.inference.appearances import VARIANTS, appearance_tables
 from pipeline.inference.examples import OBJECTS, ExampleMaps
 from pipeline.inference.generator import TrainedGenerator, TrainedImageGenerator
 from pipeline.inference.onnx import run_model
-from pipeline.inference.onnx.graph import join_convolutions, with_exported_norms
+from pipeline.inference.onnx.graph import join_convolutions, translations, with_exported_norms
 from pipeline.inference.onnx.quantization import quantize
 from pipeline.inference.onnx.step_module import StepModule
 from pipeline.maps import label_runs
@@ -169,6 +169,7 @@ def write_steps(
                 output_names=["frame", *(f"next_{tensor_name}" for tensor_name in step.state())],
                 opset_version=OPSET,
                 dynamo=True,
+                custom_translation_table=translations(),
                 verbose=False,
             )
         assert program is not None

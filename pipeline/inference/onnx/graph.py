@@ -2,8 +2,10 @@
 
 from collections import defaultdict
 from pathlib import Path
+from typing import Any
 
 import numpy as np
+import torch
 import torch.nn.functional as F
 from jaxtyping import Float
 from torch import Tensor, nn
@@ -50,6 +52,28 @@ def with_exported_norms(network: nn.Module, *, fast: bool) -> nn.Module:
             if isinstance(child, InstanceNorm) or (isinstance(child, nn.BatchNorm2d) and child.training):
                 setattr(module, name, ExportedNorm(child, fast=fast))
     return network
+
+
+def translations() -> dict[Any, Any]:
+    """Returns ONNX code for the operators of a refiner that ONNX Runtime's own are slow for."""
+    from onnxscript import ir  # slow to import
+    from onnxscript import opset18 as op
+
+    def bicubic(x: Any, output_size: Any, align_corners: bool, scale_factors: list[float]) -> Any:
+        rows, columns = (
+            F.interpolate(torch.eye(side)[None, None], scale_factor=(factor, 1), mode="bicubic")[0, 0].numpy()
+            for side, factor in zip(x.shape[2:], scale_factors, strict=True)
+        )
+        wide = op.MatMul(x, op.Constant(value=ir.tensor(columns.T.copy())))
+        return op.MatMul(op.Constant(value=ir.tensor(rows)), wide)
+
+    def unshuffle(x: Any, downscale_factor: int) -> Any:  # each Transpose moves only one axis
+        (batch, channels, height, width), n = x.shape, downscale_factor
+        rows = op.Transpose(op.Reshape(x, [-1, width // n, n]), perm=[0, 2, 1])
+        planes = op.Transpose(op.Reshape(rows, [-1, height // n, n * n, width // n]), perm=[0, 2, 1, 3])
+        return op.Reshape(planes, [batch, channels * n * n, height // n, width // n])
+
+    return {torch.ops.aten.upsample_bicubic2d.vec: bicubic, torch.ops.aten.pixel_unshuffle.default: unshuffle}
 
 
 def join_convolutions(path: Path) -> None:
