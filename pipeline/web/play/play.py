@@ -26,6 +26,8 @@ def play(model: str, size: str | None, port: int | None, browser: bool) -> None:
     if (folder / "model.json").is_file():
         if size:
             raise InputError(f"--size: {model} is an exported model of one size: export it again with another --size")
+        if not any(file.stem != "looks" for file in folder.glob("*.bin")):
+            raise InputError(f"{model} has no example to play: export it again without --no-page")
         return local_page.serve(application(folder, None), listener, does, browser)
     trained = TrainedModel(model, parse_size(size))
     if own_page := applications.load_hook(trained.folder.application(trained.model_type), "page"):

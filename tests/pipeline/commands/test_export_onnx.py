@@ -45,6 +45,8 @@ def without_steps(tmp_path_factory):
 
 def test_without_a_page_there_is_no_script_for_browsers_and_no_map(without_steps):
     assert sorted(file.name for file in without_steps[0].iterdir()) == ["model.json", "run_model.py"]
+    with pytest.raises(SystemExit, match="export it again without --no-page"):
+        main(["play", str(without_steps[0]), "--no-browser"])
 
 
 @settings(max_examples=15, deadline=None, derandomize=True)
