@@ -19,9 +19,9 @@ import torch
 from pipeline import params
 from pipeline.context import TrainingContext
 from pipeline.maps.conditions.maps import MapKind
+from pipeline.params.phases import MEASURE_EVERY
 from pipeline.training import blank_steps, monitor, networks, train
 from pipeline.training.devices import Devices
-from pipeline.training.diagnostics import MEASURE_EVERY
 from pipeline.training.memory_probe import MeasureShare, measure_on_gpu
 from pipeline.training.parts import TrainingData
 from pipeline.training.refiner_windows import BaseFrames, CoarseWindows, RefinerWindows, coarse_size

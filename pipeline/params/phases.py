@@ -9,6 +9,13 @@ from pipeline.errors import did_you_mean
 from pipeline.params.losses import Weights
 from pipeline.params.section import Count, CountOrZero, Few, Fraction, Many, Pixels, Section
 
+MEASURE_EVERY = 20
+"""Steps between two measurements."""
+TEST_WINDOWS = 8
+"""The test loss is measured on these windows in turn, always the same ones, so that it can be compared."""
+TEST_CYCLE = MEASURE_EVERY * TEST_WINDOWS
+"""The steps in which each window is measured once."""
+
 
 class PhaseSettings(Section):
     """Settings that each phase of the training has. `train` holds those of the last phase."""

@@ -60,7 +60,11 @@ def revoke_disproven(dataset: str, all_params: Params) -> None:
     """Compares an adopted model with its own record, which also corrects an earlier update."""
     stored = {row.stored_key for row in adopted.read(dataset)}
     if stored & stage_outputs.keys_in_use("train", dataset, Store(paths.store())):
-        planned = plan(STAGES["train"], dataset, all_params, Store(paths.store()))
+        used = (name for name in own_records.up_to("train") if manifest.read(paths.stage(dataset, name)))
+        plans = {name: plan(STAGES[name], dataset, all_params, Store(paths.store())) for name in used}
+        if not all(one.keys.in_use >= {*one.chosen.values()} for one in plans.values()):
+            return  # an edit has made the model out of date already
+        planned = plans["train"]
         for key in planned.keys.in_use & {*planned.chosen.values()}:
             if own_records.is_disproven(planned):
                 rows = (row for row in adopted.read(dataset) if row.key and row.stored_key == key)

@@ -31,7 +31,7 @@ def is_proven(planned: StagePlan) -> bool:
         )
         return "settings" in record and are_recorded and not is_disproven(planned)
     has_same_footage = record.get("footage") == footage_hash(raw_files.last_scan(keys.dataset))
-    return keys.stage.name in _up_to("train") and has_same_footage and _settings_agree(planned, record)
+    return keys.stage.name in up_to("train") and has_same_footage and _settings_agree(planned, record)
 
 
 def is_disproven(planned: StagePlan) -> bool:
@@ -58,14 +58,15 @@ def _recorded_hash(record: dict[str, Any], file: Path, p: params.Train) -> str:
     return str(record.get("own_files", {}).get(name, ""))
 
 
-def _up_to(stage: str) -> set[str]:
+def up_to(stage: str) -> set[str]:
+    """Returns the stage, and all that it depends on."""
     return reachable([stage], lambda name: STAGES[name].reads())
 
 
 def _settings_agree(planned: StagePlan, record: dict[str, Any]) -> bool:
     """Compares the sections of this stage and of those before it that the dataset uses. Clips record their source."""
     keys = planned.keys
-    used = (STAGES[name] for name in _up_to(keys.stage.name) if manifest.read(paths.stage(keys.dataset, name)))
+    used = (STAGES[name] for name in up_to(keys.stage.name) if manifest.read(paths.stage(keys.dataset, name)))
     names = {name for stage in used for name in stage.section_names()} - {"source", "extra_maps"}
     # A record leaves out the name of its dataset, and the imports that `update` has added.
     settings = merge(

@@ -15,11 +15,10 @@ from pipeline import params
 from pipeline.inference.references import GUIDANCE
 from pipeline.maps.conditions.maps import MapKind
 from pipeline.maps.conditions.tensors import maps_as_tensors
-from pipeline.params.phases import RefinerPhase
+from pipeline.params.phases import MEASURE_EVERY, RefinerPhase
 from pipeline.training import setup
 from pipeline.training.batch import Batch, CarriedState, StepInput, carry_over
 from pipeline.training.devices import Devices
-from pipeline.training.diagnostics import MEASURE_EVERY
 from pipeline.training.excerpt import frame_groups
 from pipeline.training.losses import Terms
 from pipeline.training.monitor import preview

@@ -15,7 +15,7 @@ from jaxtyping import Float
 from torch import Tensor
 
 from pipeline import params
-from pipeline.training.diagnostics import TEST_CYCLE
+from pipeline.params.phases import TEST_CYCLE
 from pipeline.training.losses import Terms
 
 PSNR, FLAT_PSNR, COLLAPSED = "test_psnr", "test_flat_psnr", "test_collapsed"

@@ -24,7 +24,7 @@ from torch import Tensor
 from models.video_generator import Generated
 from pipeline import params
 from pipeline.errors import InputError
-from pipeline.params.phases import RefinerPhase
+from pipeline.params.phases import MEASURE_EVERY, TEST_CYCLE, TEST_WINDOWS, RefinerPhase
 from pipeline.training.discriminators import CUSTOM, DiscriminatorOutput
 from pipeline.training.losses import Terms
 from pipeline.training.schedule import TrainingStep
@@ -39,13 +39,6 @@ MIN_IMPROVEMENT = 0.03
 """A training that goes on gives better frames if the test loss still falls by this share.
 With CamVid, it fell by 2 % in the last third of four times the steps, and the frames got no better."""
 
-MEASURE_EVERY = 20
-"""Steps between two measurements."""
-
-TEST_WINDOWS = 8
-"""The test loss is measured on these windows in turn, always the same ones, so that it can be compared."""
-TEST_CYCLE = MEASURE_EVERY * TEST_WINDOWS
-"""The steps in which each window is measured once."""
 
 LARGE_RISE = 1.5
 """The factor by which the test loss must rise for a warning. Each phase has other windows, so less can be chance."""

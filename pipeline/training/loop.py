@@ -12,6 +12,7 @@ import torch
 
 from models.video_generator import Generated
 from pipeline import params, paths
+from pipeline.params.phases import TEST_CYCLE
 from pipeline.runtime.progress import notice_all
 from pipeline.training import collapse, diagnostics, saved_steps
 from pipeline.training.batch import Batch, StepInput, carry_over
@@ -57,7 +58,7 @@ def fit(
             _validate_and_checkpoint(training, state, monitor, step)
 
         should_save = step.number in saved_anyway or is_stopping or step.number % p.save_every == 0
-        is_judged = step.number % diagnostics.TEST_CYCLE == 0 and not is_rehearsal
+        is_judged = step.number % TEST_CYCLE == 0 and not is_rehearsal
         # On a GPU, log each step one step later, because reading its terms waits for the GPU. Before saving, log all.
         _write_logs(unlogged, keep=0 if should_save or is_judged or devices.device.type == "cpu" else 1)
         if should_save:

@@ -24,7 +24,7 @@ from pipeline.io import outputs
 from pipeline.io.training_status import StatusWriter
 from pipeline.maps.conditions.maps import MapKind
 from pipeline.maps.conditions.tensors import maps_to_picture, tensor_to_frames
-from pipeline.params.phases import RefinerPhase
+from pipeline.params.phases import TEST_WINDOWS, RefinerPhase
 from pipeline.runtime import log, progress
 from pipeline.runtime.machine_variables import setting_name
 from pipeline.training import diagnostics
@@ -62,7 +62,7 @@ class Monitor:
         self.name, self._bar, self._writer, self._work_after = name, bar, writer, work_after
         self._last = deque[tuple[float, float, float]](maxlen=LAST_STEPS)
         """At the end of each step: the time, the CPU time of this process, and the work that was left."""
-        self._test_losses = deque[float](maxlen=diagnostics.TEST_WINDOWS)
+        self._test_losses = deque[float](maxlen=TEST_WINDOWS)
         self._step_times, self._has_warned_of_data = StepTimes(), False
         self.periodic_work: dict[str, Stopwatch] = {}
         """How long each kind of periodic work has taken the last time."""

@@ -11,11 +11,10 @@ from typing import Any
 import torch
 
 from pipeline import params, paths
-from pipeline.params.phases import RefinerPhase
+from pipeline.params.phases import MEASURE_EVERY, RefinerPhase
 from pipeline.runtime.costs import Cost, cost_since, logging_part
 from pipeline.runtime.progress import track
 from pipeline.training.batch import Batch
-from pipeline.training.diagnostics import MEASURE_EVERY
 from pipeline.training.parts import Training
 from pipeline.training.refiner_windows import RefinerWindows
 from pipeline.training.schedule import Schedule, TrainingStep, decay_starts

@@ -23,7 +23,8 @@ from pipeline.inference.provenance import flat_settings
 from pipeline.io.tables import escape_formula
 from pipeline.io.training_status import MAX_POINTS
 from pipeline.params.metrics import BASELINE_MEANINGS, MIN_GROUPS, REAL, TRAINING_FOOTAGE, method_labels
-from pipeline.training.diagnostics import TEST_LOSS, TEST_WINDOWS
+from pipeline.params.phases import TEST_WINDOWS
+from pipeline.training.diagnostics import TEST_LOSS
 
 TABLE, LATEX, CLIP_SCORES = FILES = "comparison.csv", "comparison.tex", "clip_scores.csv"
 SMOOTHED_FROM = 3 * TEST_WINDOWS

@@ -27,9 +27,9 @@ from pipeline.maps.conditions.edges import EdgeCondition
 from pipeline.maps.conditions.maps import MapKind, Maps
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.metrics import BASELINE_MEANINGS, CUSTOM_LABEL, METHOD_LABELS, WARPED_REFERENCE
+from pipeline.params.phases import TEST_CYCLE
 from pipeline.preprocessing.segmenter.scores import label_scores
 from pipeline.training.curves import loss_curves
-from pipeline.training.diagnostics import TEST_CYCLE
 from pipeline.vision import visualize
 
 STILLS = 5

@@ -283,6 +283,7 @@ def test_from_new_to_the_tables_and_an_exported_model(project, dry, monkeypatch,
     assert (train.generator.code, train.generator.multiple, train.ema_decay) == (CLONED, 32, 0.99)
     assert train.generator.options == {"start_weights": "start/net.pt"}
     tiny = {"clips": {"width": 64, "height": 48}, "train": {"step_share": 0.001}, "evaluate": {"pairs": 1}}
+    tiny["edges"] = {"options": {"low": 10, "high": 30}}  # the footage is soft
     Path("repo/credentials.json").write_text("secret")
     Path("repo/util/gain.txt").write_text("1.0")
     Path("repo/util/config.py").write_text("GAIN = float(open(__file__.replace('config.py', 'gain.txt')).read())")

@@ -6,7 +6,7 @@ import torch
 
 from pipeline import paths
 from pipeline.context import TrainingContext
-from pipeline.training import collapse, diagnostics, rehearsal
+from pipeline.training import collapse, diagnostics, loop, rehearsal
 from pipeline.training.trainer import Diverged
 from tests.support import tiny_trainings
 from tests.support.tiny_trainings import section
@@ -36,7 +36,7 @@ def test_the_psnr_is_that_of_8_bits():
 
 @pytest.fixture
 def settings(monkeypatch):
-    for module in (collapse, diagnostics):
+    for module in (collapse, diagnostics, loop):
         monkeypatch.setattr(module, "TEST_CYCLE", 5)
     monkeypatch.setattr(diagnostics, "MEASURE_EVERY", 5)
     return {"steps": 12, "discriminators": False, "log_every": 1, "save_every": 100, "learning_rate_scale": 1000}

@@ -52,6 +52,8 @@ def test_the_footage_of_a_test_clip_gives_the_frames_that_were_scored(task, inpu
             save(f"{split}_A/s.mp4", noisy(seed, input_size) // 2)
     entry = new(f"--task {task} --quick")
     changes = {"source": {"single_pass": single_pass}}
+    if "edges" in task:  # the upscaled footage is soft
+        changes["edges"] = {"options": {"low": 10, "high": 30}}
     if "depth" in task:
         changes["extra_maps"] = {"depth": {"options": {"weights": save_tiny_model("depth")}}}
     change_params(paths.PARAMS, {"datasets": {"mine": changes}})

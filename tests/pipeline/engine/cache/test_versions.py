@@ -135,7 +135,7 @@ def test_prune_names_the_folders_of_removed_data_sets(capsys):
     shutil.copytree("footage", "data/big/pose")
     store_admin.prune()
     folders = " ".join(sorted(str(folder) for folder in Path("data/big").glob("*/") if folder.name != "pose"))
-    links = " ".join(sorted(map(str, Path("reports/big").iterdir())))
+    links = " ".join(sorted(str(link) for link in Path("reports/big").rglob("*") if link.is_symlink()))
     assert capsys.readouterr().out.endswith(f"\n  rm -r {folders} {links} && vid2vid store prune\n")
     assert Path("data/big/clips/manifest.csv").is_file()
 
