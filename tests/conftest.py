@@ -102,17 +102,6 @@ def pytest_sessionfinish() -> None:
 
 
 @pytest.fixture(scope="session", autouse=True)
-def check_of_blank_maps() -> Iterator[object]:
-    """Turns this check off, and returns it. Much synthetic footage is too soft to have edges."""
-    from pipeline.preprocessing.dataset import dataset  # after the type checks are installed
-
-    check = dataset._require_varying_maps
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(dataset, "_require_varying_maps", lambda *_: None)
-        yield check
-
-
-@pytest.fixture(scope="session", autouse=True)
 def fast_memory_and_disk() -> Iterator[None]:
     """Keeps freed memory, as the stages do, and does not wait until files are on the disk."""
     from pipeline.runtime import (

@@ -61,8 +61,7 @@ def test_a_class_name_is_no_formula(tmp_path, monkeypatch):
     assert pd.read_csv(table)["class"][0] == "'=1+1" and class_shares(table)["=1+1"] > 0
 
 
-def test_maps_that_are_blank_in_all_training_clips_stop_the_run(tmp_path, monkeypatch, check_of_blank_maps):
-    monkeypatch.setattr("pipeline.preprocessing.dataset.dataset._require_varying_maps", check_of_blank_maps)
+def test_maps_that_are_blank_in_all_training_clips_stop_the_run(tmp_path):
     clips = MappedClips(tmp_path, {"canny"})
 
     def add(name, *, edge_in=()):
