@@ -4,6 +4,9 @@ import av
 import cv2
 import numpy as np
 
+SOFT_EDGES = {"edges": {"options": {"low": 10, "high": 30}}}
+"""The default thresholds find no edges in soft footage, such as that of `pan`."""
+
 
 def pan(num_frames, seed=0, width=96, height=48):
     """A camera that moves over soft patches of colour, with finer grey detail."""

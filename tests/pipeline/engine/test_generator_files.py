@@ -32,7 +32,7 @@ from tests.conftest import IN_PROCESS, REPOSITORY, change_params
 from tests.support.custom_generators import CLONED, write_cloned, write_generator
 from tests.support.documents import custom_code
 from tests.support.dry_runs import dry, outdated  # noqa: F401
-from tests.support.video_frames import pan
+from tests.support.video_frames import SOFT_EDGES, pan
 
 RETURN, METHODS = "return frame, (frame,)", "# more methods"
 
@@ -283,7 +283,7 @@ def test_from_new_to_the_tables_and_an_exported_model(project, dry, monkeypatch,
     assert (train.generator.code, train.generator.multiple, train.ema_decay) == (CLONED, 32, 0.99)
     assert train.generator.options == {"start_weights": "start/net.pt"}
     tiny = {"clips": {"width": 64, "height": 48}, "train": {"step_share": 0.001}, "evaluate": {"pairs": 1}}
-    tiny["edges"] = {"options": {"low": 10, "high": 30}}  # the footage is soft
+    tiny |= SOFT_EDGES
     Path("repo/credentials.json").write_text("secret")
     Path("repo/util/gain.txt").write_text("1.0")
     Path("repo/util/config.py").write_text("GAIN = float(open(__file__.replace('config.py', 'gain.txt')).read())")

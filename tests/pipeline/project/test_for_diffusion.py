@@ -27,7 +27,7 @@ from tests.support.new_project import empty_project, new  # noqa: F401
 from tests.support.raw_videos import write
 from tests.support.small_datasets import build
 from tests.support.tiny_datasets import TINY_TRAINING
-from tests.support.video_frames import as_older_readers, pan
+from tests.support.video_frames import SOFT_EDGES, as_older_readers, pan
 
 pytestmark = pytest.mark.slow
 
@@ -107,7 +107,7 @@ def test_the_export_has_the_stored_file_unless_older_readers_get_its_colours_wro
         monkeypatch.setattr(stored, "_build_index", lambda *arguments: build_index(*arguments) | {"format": 1})
     else:  # RGB frames are stored in BT.601
         monkeypatch.setattr("pipeline.preprocessing.clips.clips._count_leading_yuv_frames", lambda *_: 0)
-    build("x", {})
+    build("x", SOFT_EDGES)
     main(["export-dataset", "x", "out", "--for", "diffusion"])
     exported = Path("out/train/video/a_000000.mp4")
     assert (exported.read_bytes() == (CLIPS / "a_000000/frames.mp4").read_bytes()) != is_old
@@ -117,7 +117,9 @@ def test_the_export_has_the_stored_file_unless_older_readers_get_its_colours_wro
 
 @pytest.mark.parametrize("storage", ["video", "lossless"])
 def test_older_readers_get_the_colours_of_an_export(storage):
-    write("a", np.full((9, 48, 96, 3), (40, 160, 60), np.uint8))
+    frames = np.full((9, 48, 96, 3), (40, 160, 60), np.uint8)
+    frames[:, 20:23, 40:43] = 255  # or there would be no edges
+    write("a", frames)
     new(SMALL)
     clips = {"storage": storage, "max_repeated": None}
     build("x", {"source": {"skip_fades": False}, "clips": clips})
@@ -129,7 +131,7 @@ def test_older_readers_get_the_colours_of_an_export(storage):
 def test_the_frames_of_another_encoder_get_new_maps(monkeypatch):
     write("a", pan(9))
     new(SMALL)
-    build("x", {})
+    build("x", SOFT_EDGES)
     (before,) = manifest.read(CLIPS)
     Store(paths.store()).remove(before["item_key"])
     monkeypatch.setattr(stored, "CRF", 30)
@@ -155,7 +157,7 @@ def test_two_runs_train_the_same_model():
     new(SMALL.replace("frames 9", "frames 10"))
     models = []
     for _ in range(2):
-        build("x", {"optical_flow": {"backend": "opencv_dis"}, "train": TINY_TRAINING})
+        build("x", {"optical_flow": {"backend": "opencv_dis"}, "train": TINY_TRAINING, **SOFT_EDGES})
         assert runner.run("train", "x").computed == 1
         models.append(Path("data/x/train/networks/generator.safetensors").read_bytes())
         shutil.rmtree("data/x")

@@ -21,7 +21,7 @@ from pipeline.project.raw_data import footage_sample
 from tests.conftest import IN_PROCESS, change_params
 from tests.support.new_project import empty_project, new  # noqa: F401
 from tests.support.raw_videos import write
-from tests.support.video_frames import as_older_readers, pan
+from tests.support.video_frames import SOFT_EDGES, as_older_readers, pan
 
 pytestmark = pytest.mark.slow
 
@@ -102,7 +102,9 @@ def test_compact_training_clips_read_and_export_as_lossless_ones_do():
     rgb = pan(60, width=128, height=64)
     write("a", rgb)
     new(f"{EDGES} --storage video")
-    change_params(paths.PARAMS, {"datasets": {"x": {"optical_flow": {"scale": 0.5, "store_scaled": True}}}})
+    change_params(
+        paths.PARAMS, {"datasets": {"x": {"optical_flow": {"scale": 0.5, "store_scaled": True}} | SOFT_EDGES}}
+    )
     first, *_, test = run("clips", *STAGES["dataset"].reads()[1:], "dataset")
 
     source = np.stack([*video.frames(Path("raw/a.mp4"))])

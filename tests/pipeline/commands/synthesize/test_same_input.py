@@ -14,6 +14,7 @@ from pipeline.io import arrays, manifest
 from tests.conftest import PARAMS_TEXT, SHARED, change_params
 from tests.support.pairs import colour, new, run, save
 from tests.support.tiny_transformers import save_tiny_model
+from tests.support.video_frames import SOFT_EDGES
 
 pytestmark = pytest.mark.slow
 
@@ -53,7 +54,7 @@ def test_the_footage_of_a_test_clip_gives_the_frames_that_were_scored(task, inpu
     entry = new(f"--task {task} --quick")
     changes = {"source": {"single_pass": single_pass}}
     if "edges" in task:  # the upscaled footage is soft
-        changes["edges"] = {"options": {"low": 10, "high": 30}}
+        changes |= SOFT_EDGES
     if "depth" in task:
         changes["extra_maps"] = {"depth": {"options": {"weights": save_tiny_model("depth")}}}
     change_params(paths.PARAMS, {"datasets": {"mine": changes}})
