@@ -14,6 +14,7 @@ from pipeline.errors import as_input_error
 from pipeline.io import arrays
 from pipeline.io.exclusions import included_names
 from pipeline.maps.conditions import objects
+from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.maps.conditions.instances import InstanceCondition
 from pipeline.maps.conditions.maps import MapKind, Maps
 from pipeline.params.extra_maps import INPUT
@@ -100,9 +101,18 @@ def for_export(dataset: str, kind: MapKind) -> ExampleMaps:
 
 
 def footage_maps(dataset: str, kind: MapKind) -> set[str]:
-    """Returns the names of the maps that are filmed themselves, such as the input frames of pairs."""
-    pictures = [name for name, p in load(paths.PARAMS).entry(dataset).extra_maps.items() if p.meaning == "picture"]
-    return {condition.name for condition in kind} & {INPUT, *pictures}
+    """Returns the names of the maps that may be filmed, such as the input frames of pairs.
+
+    Given maps without a `meaning` count as pictures, unless they are distances.
+    """
+    settings = load(paths.PARAMS).entry(dataset).extra_maps
+
+    def is_filmed(one: ExtraMapCondition) -> bool:
+        if one.name == INPUT or not (p := settings.get(one.name)):
+            return one.name == INPUT
+        return p.meaning == "picture" or (p.meaning is None and p.backend == "given" and not one.inverse)
+
+    return {one.name for one in kind if isinstance(one, ExtraMapCondition) and is_filmed(one)}
 
 
 def without_dataset(kind: MapKind, width: int, height: int) -> ExampleMaps:
