@@ -16,10 +16,12 @@ from pipeline.inference.map_model import MapModel
 from pipeline.inference.onnx import export, run_model
 from pipeline.inference.segments import InferenceState
 from pipeline.inference.step import LOOKS
-from pipeline.io import outputs
+from pipeline.io import outputs, palettes
+from pipeline.io.annotations.street_palettes import street_ids
 from pipeline.io.palettes import VOID
 from pipeline.maps.converter import FAR_SIZE, Size
 from pipeline.maps.labels import LabelConverter
+from pipeline.maps.palette_choice import rivals
 from pipeline.runtime.progress import notice, waiting
 from pipeline.web.play import page
 from pipeline.web.play.model import TrainedModel, parse_size
@@ -60,7 +62,10 @@ def _palette_tables(model: MapModel, palette: str) -> dict[str, Any] | None:
         notice(f"Classes that the model has not learned are replaced: {', '.join(table.remarks.values())}")
     unmatched = {id_: f"the class {name} (id {id_})" for id_, name in table.names.items() if id_ not in table.targets}
     targets = table.targets | dict.fromkeys((-1, 2**16 - 1), table.targets[VOID])
-    return {"name": Path(palette).name or table.given.name, "targets": targets, "unmatched": unmatched}
+    name, others = Path(palette).name or table.given.name, rivals(palette, model.kind.palette)
+    streets = {one: street_ids(palettes.load(one)) for one in (name, *others) if others}
+    tables = {"targets": targets, "unmatched": unmatched, "streets": streets}
+    return {"name": name, "has_two_classes": {*table.given.names()} == {0, 1}, **tables}
 
 
 def _at_size(example: ExampleMaps, model: MapModel, size: Size | None) -> ExampleMaps:
@@ -90,11 +95,11 @@ def _compare(model: MapModel, folder: Path, example: ExampleMaps) -> str:
         video = [*run_model.moving_blocks(exported.about, num_frames)]
     looks = exported.about["inputs"].get("looks")
     table = {"looks": run_model.stored(folder, "looks", looks)[0].copy()} if looks else {}
-    cuts = [t == CHECKED_SHOTS[0] for t in range(num_frames)]
-    given = (maps | ({LOOKS: table["looks"]} if table else {}) for maps in video)
-    expected = model.generate_frames(zip(given, cuts, strict=True), InferenceState(0), pace=Pace())
+    given_looks, state = {LOOKS: table["looks"]} if table else {}, InferenceState(0)
     counts = np.zeros(256)
-    for maps, is_cut, rgb in zip(video, cuts, expected, strict=True):
+    for t, maps in enumerate(video):
+        is_cut = t == CHECKED_SHOTS[0]
+        (rgb,) = model.generate_frames(iter([(maps | given_looks, is_cut)]), state, pace=Pace(is_live=True))
         exported.state = {} if is_cut else exported.state
         frame = exported.frame(**{name: export.as_input(values) for name, values in maps.items()}, **table)
         counts += np.bincount(np.abs(frame.astype(np.int16) - rgb).ravel(), minlength=256)

@@ -9,13 +9,13 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.io.annotations.label_files import ADVICE, BLACK, RULE
 from pipeline.io.annotations.packed_labels import LARGEST, NO_OBJECT, SMALL_IDS, guess_divisor, unpack
+from pipeline.io.annotations.street_palettes import street_ids
 from pipeline.io.palettes import VOID, Palette
+from pipeline.io.plausibility import LEAST_ROAD, share_at_bottom
 from pipeline.maps.label_runs import Runs, coarse
 
 UNNAMED = "that you have given"
 """The name of a palette that is a dictionary. It has no colours."""
-LEAST_ROAD = 0.25
-"""Of the lowest third of a frame. With less, it does not clearly show a road."""
 
 
 @dataclass(frozen=True)
@@ -28,7 +28,7 @@ class DecodedLabels:
     objects: np.ndarray | None = None
     """A number for each object, and 0 elsewhere."""
     channel: int | None = None
-    """The one with the classes."""
+    """The channel that has the classes, if the others have objects or nothing."""
     are_colours: bool = False
 
     def painted(self) -> np.ndarray:
@@ -107,8 +107,7 @@ def _colour_runs(image: np.ndarray, what: str) -> tuple[Runs, np.ndarray]:
 
 
 def road_share(label: np.ndarray, palette: Palette) -> float:
-    road = [id_ for id_, name in palette.names().items() if name == "road"]
-    return np.isin(label[2 * len(label) // 3 :], road).mean().item()
+    return share_at_bottom(label, street_ids(palette)["road"])
 
 
 def _channel_of_classes(runs: Runs, colours: np.ndarray, palette: Palette, what: str) -> int | None:

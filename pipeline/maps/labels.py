@@ -12,6 +12,7 @@ from pipeline.io import palettes
 from pipeline.io.annotations.street_palettes import RENDERED
 from pipeline.io.palettes import VOID, Class, Palette
 from pipeline.io.palettes.class_names import canonical, closest_class
+from pipeline.io.plausibility import TELLING_CLASSES
 from pipeline.maps import label_images, palette_choice, regions
 from pipeline.maps.instance_tracking import InstanceTracker
 from pipeline.maps.label_runs import HOLE, coarse, fill_holes, object_ids
@@ -19,8 +20,6 @@ from pipeline.runtime.progress import notice
 
 GivenPalette = str | Path | Mapping[int, str | None] | Palette
 """A name or a file, the name of each id, or a palette that needs no check. Empty = that of the model."""
-TELLING_CLASSES = 3
-"""A frame with fewer, such as one that faces a wall, says nothing about the palette."""
 FORGETTING_FRAMES = 120
 """Objects that are gone are forgotten after this many frames, so that an endless video does not run out of ids."""
 
@@ -107,7 +106,8 @@ class LabelConverter:
         self.table = ClassTable.between(given, own)
         self._channel: int | None = None
         self._instance_channel: int | None = None
-        """Both have the classes, in images of several channels."""
+        """The channels in which earlier label images and instance images had the classes."""
+        self._has_grey_ids = False
         self._may_be_mask = not isinstance(given, Mapping)
         self.reset()
 
@@ -125,6 +125,8 @@ class LabelConverter:
         """Both images are `h w c`, of one size."""
         table, is_judged = self._judged_table(image, what)
         decoded = label_images.decode(image, table.given, what, self._channel, self._may_be_mask)
+        if self._has_grey_ids and decoded.are_colours and not image[..., :3].any():  # the id 0, not the colour of void
+            decoded = label_images.decode(image[..., :1], table.given, what, None, self._may_be_mask)
         values = {*decoded.runs.values.tolist()}
         if image.shape[2] == 1 and max(values) > VOID and values <= table.names.keys():  # named ids are not packed
             decoded = label_images.DecodedLabels(decoded.runs, decoded.runs.values.astype(np.int64))
@@ -140,6 +142,7 @@ class LabelConverter:
             maps.append(self._tracked_regions(maps[0]))
         self.table, self._name, self._last = table, None if is_judged else self._name, maps
         self._channel = decoded.channel if len(decoded.ids) >= TELLING_CLASSES else self._channel
+        self._has_grey_ids |= image.shape[2] > 1 and not decoded.are_colours and decoded.channel is None
         self._may_be_mask &= decoded.objects is not None or 1 not in decoded.ids
         return dict(zip(("label", "instance"), maps, strict=False))
 

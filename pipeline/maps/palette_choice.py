@@ -13,6 +13,7 @@ from pipeline.io.annotations.label_files import LabelImages, sample_files
 from pipeline.io.annotations.street_palettes import RENDERED, STREETS, looks_like_street, named_palette, single_palette
 from pipeline.io.images import read_mode
 from pipeline.io.palettes import VOID, Palette
+from pipeline.io.plausibility import LEAST_ROAD
 from pipeline.maps import label_images
 from pipeline.maps.label_runs import coarse
 from pipeline.runtime.progress import notice
@@ -55,7 +56,7 @@ class LabelSample:
 
     def shows_road(self, name: str) -> bool:
         shares = [label_images.road_share(label, palettes.load(name)) for label in self.labels(name)]
-        return self.shows_street(name) and np.mean(shares).item() >= label_images.LEAST_ROAD
+        return self.shows_street(name) and np.mean(shares).item() >= LEAST_ROAD
 
     def palette(self, name: str) -> Palette:
         return named_palette(name, self.labels(name) if name == "carla_old" else [])
@@ -71,14 +72,20 @@ class LabelSample:
         return [], False
 
 
+def rivals(name: str, own: Palette) -> Sequence[str]:
+    """Returns the palettes that users confuse with the named one, or without a name, with the model's `own`."""
+    if name == own.name or (name or own.name) not in (*STREETS, RENDERED):
+        return ()
+    return next((names for names in VERSIONS if name in names), ()) if name else STREETS
+
+
 def require_fitting(sample: LabelSample, name: str, own: Palette, option: str) -> None:
     """Raises InputError if another palette fits clearly better than the named one, or else than the model's `own`.
 
     `option` formats a name as the user gives it.
     """
-    others = next((names for names in VERSIONS if name in names), ()) if name else STREETS
-    assumed = name or own.name
-    if name == own.name or assumed not in (*STREETS, RENDERED) or sample.shows_street(assumed):
+    assumed, others = name or own.name, rivals(name, own)
+    if not others or sample.shows_street(assumed):
         return
     if better := next((other for other in others if sample.shows_road(other)), None):
         keep = "" if name else f", or confirm the model's with {option.format(own.name)}"

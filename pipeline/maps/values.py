@@ -8,12 +8,11 @@ import numpy as np
 
 from pipeline.errors import InputError
 from pipeline.io.images.pixels import Picture, round_to_uint8
+from pipeline.io.plausibility import MARGIN, check_unit, share_outside
 from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.params.extra_maps import INPUT
 from pipeline.runtime.progress import notice
 
-MARGIN = 0.01
-"""Of a range. Interpolation and sensor noise exceed it slightly."""
 STUCK_SHARE = 0.001
 """If a larger share of the pixels is far outside the range of the others, they belong to the scene."""
 MANY_CLIPPED = 0.05
@@ -100,25 +99,18 @@ def in_unit(image: np.ndarray, kind: ExtraMapCondition, what: str) -> np.ndarray
 
 
 def judge_unit(image: np.ndarray, kind: ExtraMapCondition, what: str) -> bool:
-    """Raises InputError if most known values are outside the range of the training. Returns False if none is known.
-
-    A simulator gives the sky the largest distance, and a sensor gives 0 for what it cannot measure.
-    """
+    """See `check_unit`. Raises InputError."""
     if kind.dtype == "uint8" and (image.dtype == np.uint8 or kind.high == 255):
         return True
-    known = image[np.isfinite(image) & (image != 0)]
-    known = known[known < known.max(initial=0)] if kind.inverse or kind.name != INPUT else known
-    if known.size and _share_outside(known, kind) > 0.5:
-        raise InputError(
-            f"{what} has values from {known.min():g} to {known.max():g}, but the model was trained on {kind.low:g} to "
-            f"{kind.high:g}: convert it to that unit, or add such recordings to the training data"
-        )
-    return bool(known.size)
+    try:
+        return check_unit(image, kind.low, kind.high, has_sky=kind.inverse or kind.name != INPUT)
+    except ValueError as error:
+        raise InputError(f"{what} {error}") from None
 
 
 def warn_if_clipped(image: np.ndarray, kind: ExtraMapCondition, what: str) -> bool:
     """Warns, and returns True, if a frame of an input has many pixels outside the range of the training data."""
-    share = _share_outside(image, kind) if kind.name == INPUT and kind.dtype != "uint8" else 0
+    share = share_outside(image, kind.low, kind.high) if kind.name == INPUT and kind.dtype != "uint8" else 0
     if share > MANY_CLIPPED:
         notice(
             f"warning: {what} has values from {np.nanmin(image):g} to {np.nanmax(image):g}, "
@@ -126,11 +118,6 @@ def warn_if_clipped(image: np.ndarray, kind: ExtraMapCondition, what: str) -> bo
             "clipped: shift the input into that range, or add such recordings to the training data"
         )
     return share > MANY_CLIPPED
-
-
-def _share_outside(values: np.ndarray, kind: ExtraMapCondition) -> float:
-    margin = MARGIN * (kind.high - kind.low)
-    return float(np.mean((values < kind.low - margin) | (values > kind.high + margin)))
 
 
 def clip_stuck_pixels(values: np.ndarray) -> np.ndarray:

@@ -16,6 +16,7 @@ import copy
 import inspect
 import json
 import re
+import sys
 import warnings
 import zlib
 from dataclasses import asdict, replace
@@ -32,7 +33,6 @@ from pipeline.inference.onnx import run_model
 from pipeline.inference.onnx.graph import join_convolutions, translations, with_exported_norms
 from pipeline.inference.onnx.quantization import quantize
 from pipeline.inference.onnx.step_module import StepModule
-from pipeline.maps import label_runs
 from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.runtime.progress import notice
 from pipeline.vision import visualize
@@ -70,9 +70,12 @@ def write(
 
 
 def _runner_source() -> str:
-    """Returns run_model.py, with the converter's code in place of its import."""
-    runner, converter = (inspect.getsource(module) for module in (run_model, label_runs))
-    return re.sub(rf"from {label_runs.__name__} import .*\n", lambda _: converter.split('"""', 2)[2].lstrip(), runner)
+    """Returns run_model.py, with the code of each module of this project in place of its import."""
+
+    def code(imported: re.Match[str]) -> str:
+        return inspect.getsource(sys.modules[imported[1]]).split('"""', 2)[2].lstrip()
+
+    return re.sub(r"from (pipeline\S*) import .*\n", code, inspect.getsource(run_model))
 
 
 def _arrays(generator: TrainedGenerator, example: ExampleMaps) -> dict[str, np.ndarray]:

@@ -19,6 +19,7 @@ from typing import Any
 import numpy as np
 import onnxruntime
 
+from pipeline.io.plausibility import LEAST_ROAD, TELLING_CLASSES, check_unit, has_layout, share_at_bottom
 from pipeline.maps.label_runs import HOLE, Runs, coarse, fill_holes, object_ids
 
 GPU_PROVIDERS = ("CUDAExecutionProvider", "TensorrtExecutionProvider")
@@ -51,6 +52,11 @@ class Model:
         self._inputs = dict(self.about["inputs"])
         looks = self._inputs.pop("looks", None)
         self._looks = {"looks": stored(folder, "looks", looks)[seed % looks["count"]]} if looks else {}
+        self._unjudged = {one["name"] for one in self.about["extra_maps"] if one["dtype"] != "uint8"}
+        palette = self.about.get("palette") or {}
+        self._may_be_mask = palette.get("has_two_classes", False)
+        self._streets = palette.get("streets", {})
+        """The ids of a street in the palette, and in those that users confuse with it. Empty once it is judged."""
         self.reset()
 
     def reset(self) -> None:
@@ -96,17 +102,41 @@ class Model:
             is_same_size = values.shape[:2] == shape[:2]
             remedy = "choose its channels, as in image[..., 2]" if is_same_size else "scale it, or export with --size"
             raise ValueError(f"{name} has the shape {values.shape}, but the model was exported for {shape}: {remedy}")
-        trained_type = next((one["dtype"] for one in self.about["extra_maps"] if one["name"] == name), "uint8")
+        extra = next((one for one in self.about["extra_maps"] if one["name"] == name), {"dtype": "uint8"})
         if name in ("label", "instance"):
             if values.dtype.kind not in "iu":
                 raise ValueError(f"{name} has {values.dtype}, but needs integers")
-        elif trained_type == "uint8" != values.dtype:
+        elif extra["dtype"] == "uint8" != values.dtype:
             raise ValueError(f"{name} has {values.dtype}, but needs uint8 from 0 to 255")
+        if extra.get("reverse") and not values.any():  # a frame without a map, which would be nearest everywhere
+            return np.full(shape, np.nan)
+        if name in self._unjudged:
+            try:
+                if check_unit(values, extra["low"], extra["high"], has_sky=extra["inverse"] or name != "input"):
+                    self._unjudged.remove(name)
+            except ValueError as error:
+                raise ValueError(f"{name} {error}") from None
         return values.reshape(shape) * np.uint8(255) if name == "edge" and values.max() == 1 else values.reshape(shape)
+
+    def _judge_palette(self, label: np.ndarray) -> None:
+        fitting = {name: ids for name, ids in self._streets.items() if has_layout([label], ids["below"], ids["above"])}
+        if (assumed := next(iter(self._streets))) not in fitting:
+            for name in (name for name, ids in fitting.items() if share_at_bottom(label, ids["road"]) >= LEAST_ROAD):
+                raise ValueError(
+                    f"label shows a street in the palette {name}, but none in {assumed}: "
+                    f"export the model with --palette {name}"
+                )
+        if len(np.unique(label)) >= TELLING_CLASSES:
+            self._streets = {}
 
     def _labels(self, given: np.ndarray, instance: np.ndarray | None) -> list[np.ndarray]:
         palette, runs, void = self.about["palette"], Runs.of(given), self.about["void"]
+        if self._streets:
+            self._judge_palette(coarse(given))
         ids = [str(id_) for id_ in runs.values.tolist()]
+        self._may_be_mask &= "1" not in ids
+        if self._may_be_mask and ids == ["0", "255"]:
+            ids = ["0", "1"]
         if unknown := [palette["unmatched"].get(id_, id_) for id_ in ids if id_ not in palette["targets"]]:
             raise ValueError(
                 f"label has {', '.join(unknown)}, for which the palette {palette['name']} has no class of the model: "

@@ -13,6 +13,7 @@ from jaxtyping import UInt8
 
 from pipeline.errors import InputError
 from pipeline.io.palettes import Palette, class_lists
+from pipeline.io.plausibility import has_layout
 
 STREETS = ("camvid", "cityscapes_train", "cityscapes", "carla", "carla_ue5", "carla_old")
 RENDERED = "sample_street"
@@ -23,17 +24,18 @@ ABOVE = {"sky", "building", "vegetation", "tree", "window", "roof"}
 """Classes that cover most of the lowest third of a street, and of the highest third."""
 
 
-def looks_like_street(labels: Sequence[UInt8[np.ndarray, "_ _"]], palette: Palette) -> bool:
-    below = [c.id for c in palette.classes if c.name in BELOW]
-    above = [c.id for c in palette.classes if c.name in ABOVE]
+def street_ids(palette: Palette) -> dict[str, list[int]]:
+    """Returns the ids of BELOW, of ABOVE, and of the road."""
+    classes = {"below": BELOW, "above": ABOVE, "road": {"road"}}
+    ids = {part: [c.id for c in palette.classes if c.name in names] for part, names in classes.items()}
     if palette.name == "carla_old":
-        above.append(0)  # before version 0.9.10, the sky is unlabelled
-    labelled = [label for label in labels if label.min() < label.max()]
-    if not labelled:
-        return False
-    at_bottom = np.mean([np.isin(label[2 * len(label) // 3 :], below).mean() for label in labelled])
-    at_top = np.mean([np.isin(label[: len(label) // 3 + 1], above).mean() for label in labelled])
-    return bool(min(at_bottom, at_top) > 0.5)
+        ids["above"].append(0)  # before version 0.9.10, the sky is unlabelled
+    return ids
+
+
+def looks_like_street(labels: Sequence[UInt8[np.ndarray, "_ _"]], palette: Palette) -> bool:
+    ids = street_ids(palette)
+    return has_layout(labels, ids["below"], ids["above"])
 
 
 def named_palette(name: str, labels: Sequence[np.ndarray]) -> Palette:

@@ -31,13 +31,11 @@ from pipeline.maps.label_runs import coarse, fill_holes
 from pipeline.maps.labels import LabelConverter
 from pipeline.preprocessing.backends.edges import canny
 from tests.conftest import REPOSITORY
+from tests.support.carla import NEW_TAGS, OLD_TAGS
 from tests.support.untrained import save_untrained
 
 STREET = REPOSITORY / "pretrained/street"
 WIDTH, HEIGHT = 176, 88
-NEW_TAGS = np.uint8([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 14, 24, 3, 3, 3, 3, 14, 14, 14])
-OLD_TAGS = np.uint8([7, 8, 1, 11, 2, 5, 18, 12, 9, 22, 13, 4, 10, 6, 1, 1, 1, 1, 10, 10, 10])
-"""The renderer's classes in CARLA since 0.9.14, and before."""
 CANNY = {"backend": "canny", "options": {}, "carry": 2, "missing": "cut", "smooth": 1.0}
 KINDS = {
     "edges": (EdgeCondition(), {"edges": CANNY}),
@@ -288,6 +286,11 @@ def test_black_and_white_labels_are_read_alike_in_one_channel_and_in_three(chann
 def test_255_is_void_in_a_video_that_has_shown_both_of_two_classes():
     ones = np.eye(8, dtype=np.uint8)
     np.testing.assert_array_equal(labels_of("object", "", ones, 255 * ones), [ones, 255 * ones])
+
+
+def test_a_black_frame_has_the_id_0_in_a_video_of_grey_ids():
+    ids = np.dstack([np.eye(8, dtype=np.uint8) * 2] * 3)
+    np.testing.assert_array_equal(labels_of("camvid", "camvid", ids, 0 * ids), [ids[..., 0], 0 * ids[..., 0]])
 
 
 def test_objects_in_one_channel_of_a_colour_image_are_not_taken_for_classes():
