@@ -102,7 +102,7 @@ class Model:
             is_same_size = values.shape[:2] == shape[:2]
             remedy = "choose its channels, as in image[..., 2]" if is_same_size else "scale it, or export with --size"
             raise ValueError(f"{name} has the shape {values.shape}, but the model was exported for {shape}: {remedy}")
-        extra = next((one for one in self.about["extra_maps"] if one["name"] == name), {"dtype": "uint8"})
+        extra: dict = next((one for one in self.about["extra_maps"] if one["name"] == name), {"dtype": "uint8"})
         if name in ("label", "instance"):
             if values.dtype.kind not in "iu":
                 raise ValueError(f"{name} has {values.dtype}, but needs integers")

@@ -64,8 +64,8 @@ def test_copies_and_the_footage_of_initial_weights_are_not_scored(project):
     create.create_if_missing()
     change_params(paths.PARAMS, {"machine": IN_PROCESS})
     for seed, name in enumerate(["ann/1", "ann/2", "bob/1"]):
-        write(f"first/{name}.mp4", pan(12, seed))
-    write("first/bob/copy.mp4", pan(12, 0)[2:], crf=23)
+        write(f"first/{name}.mp4", pan(12 if seed else 48, seed))
+    write("first/bob/copy.mp4", pan(48, 0)[2:12], crf=23)  # a whole copy would be left out of the training instead
     Path("first/bob/damaged.mp4").write_bytes(b"no video")
     test = run("first", {"group_by": "{group}", "test_groups": ["bob"]})
     assert (test["clips"], test["footage"]) == (1, "other videos of the training groups")

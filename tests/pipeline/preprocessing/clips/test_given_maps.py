@@ -20,7 +20,7 @@ from tests.support.given_maps import OPTIONS, as_images
 from tests.support.new_project import empty_project, new  # noqa: F401
 from tests.support.raw_videos import write
 from tests.support.small_datasets import build
-from tests.support.video_frames import pan
+from tests.support.video_frames import SOFT_EDGES, pan
 
 pytestmark = pytest.mark.slow
 
@@ -164,7 +164,7 @@ def test_the_control_video_of_a_table_is_the_control_of_the_export():
     write("a_pose", pan(5, seed=2))
     Path("raw/metadata.csv").write_text("video,control_video\na.mp4,other.mp4")
     assert [*new("--task edges --for diffusion --size 96x48 --clip-frames 5").extra_maps] == ["control", "given_pose"]
-    build("x", {})
+    build("x", SOFT_EDGES)
     main(["export-dataset", "x", "out", "--for", "diffusion"])
     assert '"control_video": "control/a_000000.mp4"' in Path("out/train/metadata.jsonl").read_text()
     exported, given = (list(video.frames(Path(file))) for file in ("out/train/control/a_000000.mp4", "raw/other.mp4"))
