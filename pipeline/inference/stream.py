@@ -79,7 +79,7 @@ class Stream:
 
     def _ready_tensors(self, maps: dict[str, Any]) -> FrameMaps | None:
         """Returns tensors that need no conversion, so that they stay on their device. Labels are checked there."""
-        generator, labels, sizes = self._generator, self._convert.unconverted_ids(), self._convert.sizes
+        generator, labels, sizes = self._generator, self._convert.unconverted_ids(), self._convert.last_sizes
         if labels is None or not sizes or generator.has_appearances or generator.network.takes_reference:
             return None
         ready: FrameMaps = {}
@@ -94,7 +94,10 @@ class Stream:
                 return None
             ready[name] = x.detach().reshape(shape)
         label = ready.get("label")
-        return ready if label is None or torch.isin(label, label.new_tensor(labels)).all() else None
+        if label is not None and not torch.isin(label, label.new_tensor(labels)).all():
+            return None
+        self._convert.sizes = sizes
+        return ready
 
     @cached_property
     def _stored_types(self) -> dict[str, str]:

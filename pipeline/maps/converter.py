@@ -58,6 +58,8 @@ class MapConverter:
         )
         self._unjudged = {one.name for one in kind if isinstance(one, ExtraMapCondition)}
         self._unwarned, self._num_frames = set(self._unjudged), 0
+        self.last_sizes: tuple[Size, Size] | None = None
+        """The `sizes` of the last converted frame, which may be of an earlier shot."""
         self.reset()
 
     def reset(self) -> None:
@@ -82,7 +84,7 @@ class MapConverter:
         if self._labels:
             label, instance = (self._scaled(images.get(name), size) for name in ("label", "instance"))
             converted |= self._labels(label, instance, what["label"])
-        self.sizes, self._num_frames = sizes, self._num_frames + 1
+        self.sizes, self.last_sizes, self._num_frames = sizes, sizes, self._num_frames + 1
         return {one.name: converted[one.name] for one in kind}
 
     def by_name(self, given: Any) -> dict[str, Any]:
@@ -109,7 +111,7 @@ class MapConverter:
         is_changed = any(
             one.reverse or one.inverse or self._options.get(one.name, {}).get("clip_stuck") for one in extras
         )
-        if is_changed or self._unjudged or not self.sizes or self.sizes[0] != self.sizes[1]:
+        if is_changed or self._unjudged or not self.last_sizes or self.last_sizes[0] != self.last_sizes[1]:
             return None
         return self._labels.kept_ids if self._labels else []
 

@@ -124,15 +124,17 @@ def test_an_export_takes_a_video_of_16_bits_and_begins_anew_at_its_cut(capsys):
     for frames in ("raw/cut", thermal(0) + thermal(1)):
         assert abs(list(vid2vid.load("model").translate(frames))[20:] - expected).max() <= 2
 
-    with pytest.raises(InputError, match="float32 of an unknown unit"):
+    with pytest.raises(InputError, match=r"has values from 77\.\d+ to 79\.\d+, but the model was trained on 7\d{3}"):
         list(vid2vid.load("model").translate([frame.astype(np.float32) / 100 for frame in thermal(0)]))
     assert "clipped" not in capsys.readouterr().err
-    for option, warming in (("--video", 1000), ("--scale-maps --maps", 1100)):
+    for option, warming in (("--video", 40), ("--scale-maps --maps", 50)):
+        command = f"synthesize --model model {option} raw/warmer --frames-per-second 10 --out out.mp4".split()
         save("warmer", [frame + warming for frame in thermal(0)[:3]])
-        main(f"synthesize --model model {option} raw/warmer --frames-per-second 10 --out out.mp4".split())
-        assert re.search(
-            r"from 8\d+ to \d+, but the model was trained on 7\d+ to 7\d+, so 100%", capsys.readouterr().err
-        )
+        main(command)
+        assert re.search(r"but the model was trained on 7\d+ to 7\d+, so \d+% of its pixels", capsys.readouterr().err)
+        save("warmer", [frame + 1000 for frame in thermal(0)[:3]])
+        with pytest.raises(SystemExit, match=r"from 8\d+ to \d+, but the model was trained on 7\d+ to 7\d+: convert"):
+            main(command)
 
     with pytest.raises(InputError, match="uint8 of an unknown unit, .* uint16 from 7"):
         list(vid2vid.load("model").translate(grey(0, 3)))

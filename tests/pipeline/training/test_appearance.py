@@ -112,7 +112,7 @@ def test_looks_are_distinct_frames_with_the_most_typical_first_and_a_colour_for_
 
 
 @pytest.mark.slow
-def test_a_look_colours_a_refined_video_and_the_step_of_play(folder, tmp_path):
+def test_a_look_colours_a_refined_video_and_the_step_of_play(folder):
     refiner = {
         "coarse_side": 16,
         "width": 8,
@@ -134,7 +134,7 @@ def test_a_look_colours_a_refined_video_and_the_step_of_play(folder, tmp_path):
         return next(generate(trained.maker, with_appearances(lambda: repeat(maps), trained, seed)))
 
     assert [first_frame(seed).mean(axis=(0, 1)).argmax() for seed in range(3)] == [0, 2, 0]
-    example = export.describe(trained, ExampleMaps({name: one[None] for name, one in maps.items()}), tmp_path, {})
+    example = export._arrays(trained, ExampleMaps({name: one[None] for name, one in maps.items()}))
     trained.network.refiner = None
     played = StepByStep(trained, {}).frame(**{name: values[-1] for name, values in example.items()})
     np.testing.assert_array_equal(played, first_frame(1))

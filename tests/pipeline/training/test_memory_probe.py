@@ -158,6 +158,7 @@ def test_a_resumed_training_is_refused_if_the_aucs_of_a_later_phase_do_not_fit(f
     def aucs(_trainer, step_input, _p):
         if step_input.step.number > 5 and len(step_input.batch.real) > 1:
             raise torch.OutOfMemoryError
+        return {}
 
     monkeypatch.setattr(Trainer, "aucs", aucs)
     monkeypatch.setattr("pipeline.training.train.Devices", lambda _: Devices("cpu"))
