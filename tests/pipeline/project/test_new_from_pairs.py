@@ -454,7 +454,7 @@ def test_inference_crops_footage_of_the_size_of_the_training():
     new()
     clips = {"crop": [0, 0, 32, 32], "width": 32, "height": 32}
     change_params(paths.PARAMS, {"datasets": {"mine": {"clips": clips}}})
-    run("train")
+    run("train", earlier_phases=[], steps=2)
     main(["export", "mine", "model"])
     model, frames = vid2vid.load("model"), grey(1, 3)
     expected = list(model.translate([frame[:, :32] for frame in frames]))
