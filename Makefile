@@ -131,7 +131,7 @@ test: install  ## run all checks and the fast tests
 	@$(MAKE) --no-print-directory -j 2 check test-fast  # mypy uses only one core
 	@python -m pipeline.engine.cache.release_hashes --remind
 
-PYTEST := OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE python -m pytest -q
+PYTEST := OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE PYTHON_CPU_COUNT=1 python -m pytest -q
 SLOW := --durations 10 -n 2 --no-loadscope-reorder --max-worker-restart 0
 
 test-fast: install  ## run only the fast tests

@@ -1,6 +1,7 @@
 """Divides the slow tests into the parts of `make test-slow PART=NAME`, and tells pytest-xdist how to share them."""
 
 import re
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -39,6 +40,7 @@ GROUPS = (
 )
 
 
+@cache
 def part_of_file(file: Path) -> str:
     return next(part for part, names in PARTS.items() if any(file.is_relative_to(TESTS / name) for name in names))
 

@@ -9,6 +9,7 @@ from io import StringIO
 from operator import getitem
 from pathlib import Path
 from tempfile import TemporaryDirectory
+from types import NoneType
 from typing import Any
 
 from ruamel.yaml import YAML
@@ -23,7 +24,7 @@ from pipeline.errors import InputError, one_line
 from pipeline.io import outputs
 from pipeline.io.store import Store
 from pipeline.params import yaml_file
-from pipeline.params.file import Params, parse
+from pipeline.params.file import Params
 
 
 class _Representer(RoundTripRepresenter):
@@ -74,7 +75,18 @@ def _restored_after_error(file: Path) -> Iterator[None]:
 
 def parsed(content: CommentedMap) -> Params:
     """Returns the settings that the file will have, to check them before it is written."""
-    return parse(_dump(content), paths.PARAMS)
+    representer, constructor = YAML().representer, YAML(typ="safe", pure=True).constructor
+
+    def plain(value: Any) -> Any:  # a hundred times as fast as writing and parsing the text
+        if isinstance(value, dict):
+            return {plain(key): plain(item) for key, item in value.items()}
+        if isinstance(value, list):
+            return [*map(plain, value)]
+        if type(value) in (str, int, bool, NoneType):
+            return value
+        return constructor.construct_document(representer.represent_data(value))
+
+    return Params(plain(content), paths.PARAMS)
 
 
 def read() -> CommentedMap:

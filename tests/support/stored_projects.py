@@ -21,9 +21,11 @@ from pipeline.engine.targets import Target
 from pipeline.io import manifest
 from pipeline.params.file import Params, load
 from pipeline.params.model_types import Application
-from pipeline.project import adoption, create, earlier_pages, edit_params
+from pipeline.project import adoption, create, earlier_pages, earlier_trainings, edit_params
 from pipeline.runtime.hashing import file_sha256
 from tests.conftest import IN_PROCESS, REPOSITORY
+
+earlier_trainings.MOST_THREADS = 2  # all were trained with one, and trying 64 takes seconds for each job
 
 
 @cache
