@@ -11,7 +11,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-2k demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke smoke-real camvid test test-fast test-slow test-without-browser test-with-browser test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 check-networks gpu-check release-hashes dvc-yaml params-yaml docs docs-pages
+.PHONY: help install demo demo-2k demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke smoke-real camvid test test-fast test-slow test-in-turn test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 check-networks gpu-check release-hashes dvc-yaml params-yaml docs docs-pages
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -133,30 +133,29 @@ test: install  ## run all checks and the fast tests
 
 PYTEST := OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE PYTHON_CPU_COUNT=1 python -m pytest -q
 SLOW := --durations 10 -n 2 --no-loadscope-reorder --max-worker-restart 0
+ON_SHAPES := tests/test_gpu_path.py::test_on_shapes
 
 test-fast: install  ## run only the fast tests
 	$(PYTEST) -n 2 --dist worksteal -m "not slow and not browser and not server and not gpu"
 
 test-slow: install  ## run the slow tests; PART=flows runs one part: see CONTRIBUTING.md
 ifeq ($(PART),)
-	@$(MAKE) --no-print-directory --keep-going test-without-browser test-with-browser
+	@$(MAKE) --no-print-directory --keep-going -j 2 test-in-turn test-gpu-when-idle
 else ifeq ($(PART),browser)
 	@$(MAKE) --no-print-directory test-browser
 else
 	$(PYTEST) $(SLOW) --part=$(PART)
 endif
 
-test-without-browser:
-	$(PYTEST) $(SLOW) --part=flows --part=dvc --part=pipeline --part=apps --part=releases
-
-test-with-browser:  # the browser often waits, so the pretended GPU gets the time that it leaves
-	@$(MAKE) --no-print-directory --keep-going -j 2 test-browser test-gpu-when-idle
+test-in-turn:
+	@status=0; $(PYTEST) $(SLOW) $(addprefix --part=,flows dvc gpu pipeline apps releases) --deselect $(ON_SHAPES) || status=1; \
+	$(MAKE) --no-print-directory test-browser && exit $$status
 
 test-browser:  # not in parallel, because they measure how videos play
 	python -m pytest -q --durations 10 --part=browser
 
-test-gpu-when-idle:
-	nice -n 19 env $(PYTEST) $(SLOW) --part=gpu
+test-gpu-when-idle:  # these measure no times, so they can use the time in which the other tests wait
+	nice -n 19 env $(PYTEST) $(SLOW) --part=gpu -k test_on_shapes
 
 check-hashes: install  ## fail if pipeline/runtime/released.csv is out of date
 	@python -m pipeline.engine.cache.release_hashes --check

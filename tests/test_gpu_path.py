@@ -24,7 +24,7 @@ from tests import missing_packages
 from tests.conftest import REPOSITORY
 from tests.gpu_cases import CASES, NOT_COVERED
 
-COMPUTING_SECONDS = 1500  # these tests get only the processor time that the browser tests leave
+COMPUTING_SECONDS = 5400  # some of these tests get only the processor time that all others leave
 pytestmark = pytest.mark.timeout(COMPUTING_SECONDS)
 
 LARGEST = 24

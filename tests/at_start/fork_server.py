@@ -3,8 +3,8 @@
 Imports take most of their time. So a new process passes its arguments, environment and open files to this server,
 and then acts as a proxy: it forwards signals to the fork, and exits with the fork's status.
 
-The project's own modules are not preloaded, so edited code takes effect. But the fork is not a child of the caller.
-Tests of signals, process trees and imports therefore opt out, with the marker `spawn`.
+Most of `pipeline` is preloaded, too. A program that would import another copy of it, as in a clone, imports it anew.
+The fork is not a child of the caller. Tests of signals, process trees and imports opt out, with the marker `spawn`.
 """
 
 import atexit
@@ -20,26 +20,22 @@ import threading
 import warnings
 from contextlib import suppress
 from importlib import import_module
+from importlib.machinery import PathFinder
 
 ADDRESS = "FORK_SERVER"
 """The environment variable with the path of the server's socket. If it is empty, processes start as usual."""
 PRELOADED = (
-    *(
-        "accelerate",
-        "av",
-        "cv2",
-        "dvc.repo",
-        "dvc.repo.index",
-        "dvc.stage",
-        "einops",
-        "jaxtyping",
-        "jinja2",
-        "numcodecs",
-    ),
-    *("pandas", "psutil", "pyarrow.parquet", "pydantic.main", "ruamel.yaml", "scipy.ndimage", "scipy.optimize", "timm"),
-    *("torch._dynamo", "torch.utils.tensorboard", "torchvision"),
+    *("accelerate", "av", "cv2", "dvc.cli.parser", "dvc.repo", "dvc.repo.index", "dvc.stage", "einops", "jaxtyping"),
+    *("jinja2", "numcodecs", "pandas", "psutil", "pyarrow.parquet", "pydantic.main", "ruamel.yaml", "scipy.ndimage"),
+    *("scipy.optimize", "timm", "torch._dynamo", "torch.utils.tensorboard", "torchvision"),
+    *("flows.run", "pipeline.cli.main", "pipeline.engine.workers.worker_process"),
 )
-PROGRAMS = ("vid2vid", "pipeline", "flows.stage", "pipeline.engine.workers.multi_gpu", "tests.flows.tiny_pipeline")
+PROGRAMS = (
+    *("vid2vid", "pipeline", "flows.stage", "pipeline.engine.workers.multi_gpu", "tests.flows.tiny_pipeline"),
+    *("dvc", "flows.sync.dvc_cli"),
+)
+PARENTS_OF_STAGES = {"repro", "exp"}
+"""These commands of DVC are not forked, because a stage looks for them among its parents."""
 READ_AT_IMPORT = ("ATEN_", "HF_", "HOME", "LANG", "LC_", "OMP_", "PYTHONHASHSEED", "TMPDIR", "XDG_")
 """Prefixes of environment variables. A process with other values than the server's is not forked."""
 FORWARDED = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
@@ -50,6 +46,8 @@ def hand_over():
     """Lets a fork run this process's program, and exits with it. Returns if the program must run here."""
     program = sys.orig_argv[-len(sys.argv)]  # the script, the module after -m, or the code after -c
     if program.rpartition("/")[2] not in PROGRAMS and "--multiprocessing-fork" not in sys.argv:
+        return
+    if program.endswith("dvc") and PARENTS_OF_STAGES.intersection(sys.argv):
         return
     files = [number for number in map(int, os.listdir("/dev/fd")) if os.access(f"/dev/fd/{number}", os.F_OK)]
     request = {"program": program, "argv": sys.argv, "path": sys.path, "safe_path": sys.flags.safe_path, "files": files}
@@ -84,6 +82,7 @@ def serve(listener):
     parent, variables = os.getppid(), _read_at_import(os.environ)
     for name in PRELOADED:
         import_module(name)
+    _forget("flows")  # its modules read the environment
     gc.freeze()
     warnings.filterwarnings("ignore", ".* is multi-threaded")  # the allocator of Arrow has a thread, and allows forks
     signal.signal(signal.SIGCHLD, signal.SIG_IGN)  # leaves no zombies
@@ -96,6 +95,11 @@ def serve(listener):
                     _handle(proxy, variables)
                 finally:
                     os._exit(0)
+
+
+def _forget(package):
+    for name in [name for name in sys.modules if name.partition(".")[0] == package]:
+        del sys.modules[name]
 
 
 def _read_at_import(environment):
@@ -137,6 +141,10 @@ def _take_place_of_proxy(request):
     sys.argv, sys.path[:] = request["argv"], request["path"]
     if sys.argv[0] in ("-m", "-c") and not request["safe_path"]:
         sys.path.insert(0, request["folder"])
+    found = PathFinder.find_spec("pipeline")
+    if request["program"].endswith(".multi_gpu") or not found or found.origin != sys.modules["pipeline"].__file__:
+        sys.modules["pipeline.runtime.log"].LOGGER.handlers.clear()
+        _forget("pipeline")
     np.random.seed()  # code that forgets its seed must not seem reproducible
     torch.default_generator.seed()
 

@@ -18,10 +18,10 @@ from tests.support.synthesized_clips import EVALUATION, FRAMES, SynthesizedClips
 pytestmark = pytest.mark.slow
 
 
-def evaluated(clips: SynthesizedClips) -> dict:
+def evaluated(clips: SynthesizedClips, **settings) -> dict:
     out = clips.folder("evaluate")
     inputs = clips.folders("clips", "segmentation", "optical_flow", "segmentation_model", "dataset", "synthesize")
-    evaluate.run(**inputs, p=EVALUATION, context=StageContext(out))
+    evaluate.run(**inputs, p=EVALUATION.model_copy(update=settings), context=StageContext(out))
     return json.loads((out / "metrics.json").read_text())
 
 
@@ -91,11 +91,11 @@ def test_miou_ignores_labels_that_the_segmentation_model_does_not_learn(learned,
     files = [clips.folder("segmentation") / clip / "segmentation.zip" for clip in ("drive-1", "drive-2")]
     labels = np.stack([arrays.reading(file)["label"][:] for file in files])
     counted = labels if learned else labels[labels != CAR]
-    assert evaluated(clips)["vid2vid"]["miou"] == pytest.approx(
+    assert evaluated(clips, pairs=1)["vid2vid"]["miou"] == pytest.approx(
         (counted == SKY).mean() / len(np.unique(counted)), abs=1e-6
     )
     monkeypatch.setattr(map_scores, "_are_predicted", lambda segmentation, clip: True)
-    assert "miou" not in evaluated(clips)["vid2vid"]
+    assert "miou" not in evaluated(clips, pairs=1)["vid2vid"]
 
 
 def test_labels_that_a_network_has_found_are_known(tmp_path):

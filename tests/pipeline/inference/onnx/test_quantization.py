@@ -24,6 +24,7 @@ def refused(tmp_path_factory) -> Path:
     folder = tmp_path_factory.mktemp("refused") / "model"
     with pytest.MonkeyPatch.context() as patched:
         patched.setattr(quantization, "MIN_PSNR", 80.0)
+        patched.setattr("pipeline.inference.examples.FRAMES", 21)
         TrainedModel(STREET, None).write(folder, fast=True)
     return folder
 
