@@ -33,12 +33,14 @@ from unittest import mock
 import numpy as np
 import torch
 from torch._subclasses.fake_tensor import FakeTensor, FakeTensorMode, in_kernel_invocation_manager
+from torch.nn.utils.parametrizations import _SpectralNorm
 from torch.overrides import TorchFunctionMode
 from torch.utils import backend_registration
 from torch.utils._python_dispatch import TorchDispatchMode
 from torch.utils.checkpoint import _recomputation_hook, checkpoint
 
 from tests import cuda_limits, fake_graphs
+from tests.support.quick_bfloat16 import quick_bfloat16
 
 REPOSITORY = Path(__file__).parents[1]
 SOURCE = tuple(f"{REPOSITORY / folder}/" for folder in ("pipeline", "models", "vid2vid_apps"))
@@ -46,6 +48,7 @@ READ_A_VALUE = torch.ops.aten._local_scalar_dense.default
 ASK_FOR_DEVICE = torch.ops.prim.device.default
 FILL_RANDOMLY = torch.ops.aten.uniform_.default, torch.ops.aten.normal_.default
 """They have no effect on a tensor without values, but FakeTensorMode takes long for them."""
+POWER_METHOD = _SpectralNorm._power_method
 BLOCK = 512
 """CUDA's allocator rounds sizes up to a multiple of this."""
 ALLOCATOR_LIMITS = {
@@ -110,6 +113,8 @@ class FakeGpu(TorchDispatchMode):
             mock.patch.multiple(torch.cuda, **ALLOCATOR_LIMITS),
             mock.patch.object(torch.Tensor, "pin_memory", lambda tensor: tensor),
             mock.patch.object(FakeTensor, "numpy", _zeros_like),
+            # a new layer would repeat the same operations 15 times
+            mock.patch.object(_SpectralNorm, "_power_method", lambda norm, weight, _: POWER_METHOD(norm, weight, 1)),
             # inference mode would hide the operations that others consist of
             mock.patch("torch._C._InferenceMode", lambda _: torch.no_grad()),
             # Module.to swaps tensors only if nothing refers to them
@@ -205,6 +210,8 @@ class FakeGpu(TorchDispatchMode):
         inputs = {tensor.untyped_storage()._cdata for tensor in tensors}
         if result is arguments[0] and torch.Tag.pointwise in operation.tags:
             _known_calls[call] = lambda arguments, _: arguments[0]
+        elif operation.is_view and isinstance(result, FakeTensor) and not keywords and not _is_new(result, inputs):
+            _known_calls[call] = partial(_view, operation, result.fake_device)
         elif not operation._schema.is_mutable and all(one is None or _is_new(one, inputs) for one in results):
             layouts = [one if one is None else (one.shape, one.stride(), one.dtype, one.fake_device) for one in results]
             _known_calls[call] = partial(_empty_results, layouts, isinstance(result, tuple))
@@ -258,6 +265,11 @@ def _empty_results(layouts: list[Any], is_tuple: bool, _arguments: Any, mode: Fa
     with in_kernel_invocation_manager(mode):
         results = tuple(layout and empty(*layout) for layout in layouts)
     return results if is_tuple else results[0]
+
+
+def _view(operation: Any, device: torch.device, arguments: Any, mode: FakeTensorMode) -> FakeTensor:
+    with in_kernel_invocation_manager(mode):
+        return FakeTensor(mode, operation(*arguments), device)
 
 
 def _line() -> str:
@@ -321,6 +333,7 @@ class CpuAsGpu(TorchFunctionMode):
             mock.patch.object(threading.Thread, "run", run),
             # Backward passes run outside of this mode, but what checkpointing computes again must take the same path.
             mock.patch("models.blocks.checkpoint", partial(checkpoint, context_fn=lambda: (nullcontext(), self))),
+            quick_bfloat16(),
             self,
         ):
             yield self

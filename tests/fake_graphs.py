@@ -3,12 +3,12 @@
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext
+from functools import cache
 from types import SimpleNamespace
 from typing import Any
 
 import torch
 from torch.utils._python_dispatch import TorchDispatchMode
-from torch.utils._pytree import tree_leaves, tree_map_only
 
 COUNTS = Counter[str]()
 """Of `captures` and `replays`."""
@@ -23,14 +23,16 @@ class Graph(TorchDispatchMode):
         self.pool = SimpleNamespace()
 
     def __torch_dispatch__(self, operation: Any, types: Any, arguments: Any = (), keywords: Any = None) -> Any:
-        if {torch.Tag.data_dependent_output, torch.Tag.dynamic_output_shape} & {*operation.tags}:
-            raise RuntimeError(f"{operation} waits for the GPU, which a capture does not permit")
+        is_recorded = _is_recorded(operation)
         result = operation(*arguments, **keywords or {})
-        if torch.Tag.inplace_view not in operation.tags and operation.namespace == "aten":
-            inputs = tree_map_only(torch.Tensor, torch.Tensor.detach, (arguments, keywords or {}))
-            memory = {_address(x) for x in tree_leaves(inputs) if isinstance(x, torch.Tensor)}
-            is_new = [isinstance(x, torch.Tensor) and _address(x) not in memory for x in tree_leaves(result)]
-            outputs = {place: x.detach() for place, x in enumerate(tree_leaves(result)) if is_new[place]}
+        if is_recorded:
+            memory: set[int] = set()
+            inputs = _detached(arguments, memory), {name: _detached(x, memory) for name, x in (keywords or {}).items()}
+            outputs = {
+                place: x.detach()
+                for place, x in enumerate(result if isinstance(result, list | tuple) else [result])
+                if isinstance(x, torch.Tensor) and _address(x) not in memory
+            }
             if outputs or not operation.is_view:  # in inference mode, `reshape` and `to` count as views, but may copy
                 self.calls.append((operation, *inputs, outputs))
         return result
@@ -47,6 +49,21 @@ class Graph(TorchDispatchMode):
                 for place, own in outputs.items():
                     own.copy_(result if isinstance(result, torch.Tensor) else result[place])
         self.has_computed, self.pool.last = False, self
+
+
+@cache
+def _is_recorded(operation: Any) -> bool:
+    if {torch.Tag.data_dependent_output, torch.Tag.dynamic_output_shape} & {*operation.tags}:
+        raise RuntimeError(f"{operation} waits for the GPU, which a capture does not permit")
+    return torch.Tag.inplace_view not in operation.tags and operation.namespace == "aten"
+
+
+def _detached(value: Any, memory: set[int]) -> Any:
+    """Detaches all tensors in nested lists, and adds their addresses to `memory`."""
+    if isinstance(value, torch.Tensor):
+        memory.add(_address(value))
+        return value.detach()
+    return [_detached(one, memory) for one in value] if isinstance(value, list | tuple) else value
 
 
 def _address(tensor: torch.Tensor) -> int:

@@ -14,7 +14,6 @@ from pipeline.runtime.tuning import PLAIN, Check, Tuning
 from pipeline.training import checked_steps, trainer
 from pipeline.training.trainer import Trainer
 from tests import fake_graphs, gpu_replay
-from tests.support.quick_bfloat16 import QuickBfloat16
 from tests.support.training_runs import short_perceptual_network
 
 NETWORKS = {"generator": 1, "refiner": -1}
@@ -104,7 +103,6 @@ def remarks_of_checks(network: str) -> dict[str, Any]:
 
     with (
         short_perceptual_network(),
-        QuickBfloat16(),
         mock.patch.multiple(tuning, MIN_SPEEDUP=0, release_memory=lambda: None),
         mock.patch.object(checked_steps, "TIMED_STEPS", 1),
     ):

@@ -28,7 +28,7 @@ from pipeline.__main__ import main
 from pipeline.io import video
 from pipeline.params.metrics import REAL
 from tests.conftest import IN_PROCESS, REPOSITORY, change_params
-from tests.support.quick_bfloat16 import QuickBfloat16
+from tests.support.quick_bfloat16 import quick_bfloat16
 from tests.support.torch_settings import torch_settings  # noqa: F401
 from tests.support.untrained import save_untrained
 from tests.support.video_frames import pan
@@ -64,7 +64,7 @@ def test_each_benchmark_is_run_in_this_file() -> None:
 
 @pytest.mark.slow
 def test_each_kind_of_training_step_is_timed() -> None:
-    with QuickBfloat16():
+    with quick_bfloat16():
         assert len(printed_rows(training_step, "--size", "32x32", "--rounds", 1, "--bfloat16")) == 6
 
 

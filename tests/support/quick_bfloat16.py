@@ -1,18 +1,34 @@
-"""Computes convolutions of bfloat16 as GPUs do: sums are in float32, and only the results are rounded.
+"""Computes convolutions and matrix products of 16 bits as GPUs do: sums are in float32, and only results are rounded.
 
-On a processor without instructions for bfloat16, PyTorch's own ones take 30 times as long.
+On a processor without instructions for these types, PyTorch's own ones take 30 times as long.
 """
 
+import warnings
+from contextlib import contextmanager
+from functools import partial
+
 import torch
-from torch.utils._python_dispatch import TorchDispatchMode
-from torch.utils._pytree import tree_map_only
 
-CONVOLUTIONS = torch.ops.aten.convolution.default, torch.ops.aten.convolution_backward.default
+OPERATIONS = "convolution", "convolution_backward", "mm", "bmm", "addmm", "baddbmm"
 
 
-class QuickBfloat16(TorchDispatchMode):
-    def __torch_dispatch__(self, operation, types, arguments=(), keywords=None):
-        if operation not in CONVOLUTIONS or arguments[0].dtype != torch.bfloat16:
-            return operation(*arguments, **keywords or {})
-        result = operation(*(one.float() if torch.is_tensor(one) else one for one in arguments))
-        return tree_map_only(torch.Tensor, torch.Tensor.bfloat16, result)
+def _in_float32(kernel, keys, first, *others, **keywords):
+    if first.dtype not in (torch.bfloat16, torch.float16):
+        return kernel.call_boxed(keys, first, *others, **keywords)
+    with torch._C.DisableTorchFunction():
+        result = kernel.call_boxed(
+            keys, *(x.float() if torch.is_tensor(x) else x for x in (first, *others)), **keywords
+        )
+        if torch.is_tensor(result):
+            return result.to(first.dtype)
+        return tuple(x if x is None else x.to(first.dtype) for x in result)
+
+
+@contextmanager
+def quick_bfloat16():
+    with torch.library._scoped_library("aten", "IMPL") as library:
+        for name in OPERATIONS:
+            kernel = torch.library.get_kernel(f"aten::{name}", "CPU")
+            with warnings.catch_warnings(action="ignore"):  # that a kernel is replaced
+                library.impl(name, partial(_in_float32, kernel), "CPU", with_keyset=True)
+        yield

@@ -17,7 +17,7 @@ from pipeline.errors import InputError
 from pipeline.inference.generator import TrainedImageGenerator, save_generator
 from pipeline.training import objectives, setup, trainer
 from pipeline.training.devices import Devices
-from tests.support.quick_bfloat16 import QuickBfloat16
+from tests.support.quick_bfloat16 import quick_bfloat16
 from tests.support.tiny_trainings import PHASES, SMALL, TINY, VALIDATION, section, terms, weights
 from tests.support.training_runs import call_in_step, files
 
@@ -146,7 +146,7 @@ def test_a_training_can_start_from_the_weights_of_another(folder, tmp_path):
 @pytest.mark.slow
 def test_the_loss_decreases(folder, monkeypatch):
     monkeypatch.setattr("tests.support.tiny_trainings.short_perceptual_network", nullcontext)
-    with QuickBfloat16():
+    with quick_bfloat16():
         rarely = {"log_every": 10, "save_every": 100, "preview_every": 100}
         rarely["mobilenet_weights"] = None  # the bound is for the perceptual loss with torchvision's weights
         out = folder.train("long", steps=100, **rarely, learning_rate=0.01, sequence_frames=2, precision="bfloat16")

@@ -11,11 +11,13 @@ from torch.amp.grad_scaler import GradScaler
 from pipeline import paths
 from pipeline.training import setup
 from tests.support.mapped_clips import TRAINING
+from tests.support.quick_bfloat16 import quick_bfloat16
 from tests.support.tiny_trainings import TINY
 
 pytestmark = pytest.mark.slow
 
 
+@quick_bfloat16()
 def test_float16_gives_the_loss_terms_and_gradients_of_float32(folder, monkeypatch):
     monkeypatch.setattr(setup, "GradScaler", partial(GradScaler, init_scale=2.0**8))
     half, single = (
@@ -25,6 +27,7 @@ def test_float16_gives_the_loss_terms_and_gradients_of_float32(folder, monkeypat
     pd.testing.assert_frame_equal(half, single, rtol=0.02, atol=1e-3)
 
 
+@quick_bfloat16()
 def test_after_an_overflow_weights_are_unchanged_and_the_scale_is_halved(folder, monkeypatch):
     monkeypatch.setattr(setup, "GradScaler", partial(GradScaler, init_scale=2.0**60))
     before, after = (
