@@ -133,7 +133,6 @@ test: install  ## run all checks and the fast tests
 
 PYTEST := OMP_NUM_THREADS=1 OMP_WAIT_POLICY=PASSIVE PYTHON_CPU_COUNT=1 python -m pytest -q
 SLOW := --durations 10 -n 2 --no-loadscope-reorder --max-worker-restart 0
-ON_SHAPES := tests/test_gpu_path.py::test_on_shapes
 
 test-fast: install  ## run only the fast tests
 	$(PYTEST) -n 2 --dist worksteal -m "not slow and not browser and not server and not gpu"
@@ -148,7 +147,8 @@ else
 endif
 
 test-in-turn:
-	@status=0; $(PYTEST) $(SLOW) $(addprefix --part=,flows dvc gpu pipeline apps releases) --deselect $(ON_SHAPES) || status=1; \
+	@status=0; $(PYTEST) $(SLOW) --part=flows --part=dvc --part=gpu --part=pipeline --part=apps --part=releases \
+	  --deselect tests/test_gpu_path.py::test_on_shapes || status=1; \
 	$(MAKE) --no-print-directory test-browser && exit $$status
 
 test-browser:  # not in parallel, because they measure how videos play
