@@ -31,7 +31,7 @@ SLOW_MARKERS = ("slow", "server", BROWSER)
 ALL_SLOW = re.compile(rf"^pytestmark = \[?pytest.mark.({'|'.join(SLOW_MARKERS)})\b", re.MULTILINE)
 GROUPS = (
     # They share a Prefect server.
-    r"flows/test_(artifacts|browser|deployments|drivers|handing_over|server|work_pools)",
+    r"flows/test_(artifacts|browser|deployments|drivers|handing_over|own_server|server|work_pools)",
     r"training/test_(training_ranks|refiner\.py)",  # they share a process with the imports of training
     # Each of these shares a process, and the rest of that file another one.
     r"test_gpu_path\.py::test_on_shapes_the_networks",

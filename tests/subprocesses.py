@@ -52,7 +52,7 @@ def running_fork_server() -> Iterator[str]:
         listener.bind(f"{folder}/socket")
         listener.listen()
         command = [sys.executable, fork_server.__file__, str(listener.fileno())]
-        with subprocess.Popen(command, pass_fds=[listener.fileno()], start_new_session=True) as server:
+        with subprocess.Popen(command, pass_fds=[listener.fileno()], process_group=0) as server:
             listener.close()  # if the server fails, connections are refused instead of waiting
             try:
                 yield f"{folder}/socket"

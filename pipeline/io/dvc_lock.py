@@ -20,7 +20,7 @@ def listing(dataset: str, stage: str) -> Path:
 def read_entry(lock: Path, stage: str, dataset: str) -> dict[str, Any]:
     """Returns the `deps`, `params` and `outs` of the last run, or nothing. Raises InputError if the file is no YAML."""
     with suppress(KeyError, TypeError):
-        return yaml_file.read(lock)["stages"][f"{stage}@{dataset}"] if lock.is_file() else {}
+        return yaml_file.read(lock, "stages", f"{stage}@{dataset}") if lock.is_file() else {}
     return {}
 
 

@@ -4,8 +4,9 @@ import re
 from collections.abc import Iterable, Iterator
 from copy import deepcopy
 from dataclasses import dataclass
-from functools import lru_cache
+from functools import lru_cache, reduce
 from io import StringIO
+from operator import getitem
 from pathlib import Path
 from typing import Any
 
@@ -25,8 +26,9 @@ NO_WRAPPING = 1_000_000
 NO_COMMA = "write numbers without a comma, such as 0.5 or 10000"
 
 
-def read(path: Path) -> Any:
-    return values(text(path), path)
+def read(path: Path, *place: str) -> Any:
+    """Returns the content of a file, or only the value that the names in `place` lead to."""
+    return deepcopy(reduce(getitem, place, _parse_cached(text(path), path)))
 
 
 def text(path: Path) -> str:

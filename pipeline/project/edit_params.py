@@ -75,18 +75,23 @@ def _restored_after_error(file: Path) -> Iterator[None]:
 
 def parsed(content: CommentedMap) -> Params:
     """Returns the settings that the file will have, to check them before it is written."""
-    representer, constructor = YAML().representer, YAML(typ="safe", pure=True).constructor
+    return Params(_plain(content), paths.PARAMS)
 
-    def plain(value: Any) -> Any:  # a hundred times as fast as writing and parsing the text
-        if isinstance(value, dict):
-            return {plain(key): plain(item) for key, item in value.items()}
-        if isinstance(value, list):
-            return [*map(plain, value)]
-        if type(value) in (str, int, bool, NoneType):
-            return value
-        return constructor.construct_document(representer.represent_data(value))
 
-    return Params(plain(content), paths.PARAMS)
+def _plain(value: Any) -> Any:
+    """Returns what writing and parsing would give, in a fraction of the time."""
+    if isinstance(value, CommentedMap):  # its own copies of merged values miss later changes
+        merged = [item for other in reversed([*value.merge]) for item in _plain(other).items()]
+        value = dict([*merged, *value.non_merged_items()])
+    if isinstance(value, dict):
+        return {_plain(key): _plain(item) for key, item in value.items()}
+    if isinstance(value, list):
+        return [*map(_plain, value)]
+    if isinstance(value, float):
+        return float(value)
+    if type(value) in (str, int, bool, NoneType):
+        return value
+    return yaml_file.values(_dump(CommentedMap(value=value)), paths.PARAMS)["value"]
 
 
 def read() -> CommentedMap:

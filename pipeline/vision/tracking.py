@@ -12,8 +12,8 @@ from dataclasses import dataclass, field
 from typing import Protocol, runtime_checkable
 
 import numpy as np
+import scipy  # loads optimize on first use, which is slow
 from jaxtyping import Float
-from scipy.optimize import linear_sum_assignment
 
 REACH = 0.25
 """r for a box with area 1, one frame after the last detection."""
@@ -52,7 +52,7 @@ def track[D: DetectedPoints](frames: Mapping[int, Sequence[D]]) -> list[dict[int
                 similarity[row, column] = candidates[row].similarity(t, remaining[column])
             similarity[similarity < MIN_SIMILARITY] = 0
             assigned = set()
-            for row, column in zip(*linear_sum_assignment(similarity, maximize=True), strict=True):
+            for row, column in zip(*scipy.optimize.linear_sum_assignment(similarity, maximize=True), strict=True):
                 if similarity[row, column]:
                     candidates[row].add(t, remaining[column])
                     assigned.add(column)

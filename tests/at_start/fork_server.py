@@ -82,6 +82,9 @@ def serve(listener):
     parent, variables = os.getppid(), _read_at_import(os.environ)
     for name in PRELOADED:
         import_module(name)
+    fingerprint = sys.modules["pipeline.runtime.fingerprint"]
+    for module in fingerprint.all_modules():  # each stage would hash hundreds of them
+        fingerprint.module_hash(module)
     _forget("flows")  # its modules read the environment
     gc.freeze()
     warnings.filterwarnings("ignore", ".* is multi-threaded")  # the allocator of Arrow has a thread, and allows forks

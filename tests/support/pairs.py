@@ -1,5 +1,6 @@
 """Creates and runs datasets of paired videos."""
 
+from fractions import Fraction
 from pathlib import Path
 
 import cv2
@@ -9,7 +10,7 @@ from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.engine import raw_scan, runner
 from pipeline.engine.unused_stages import skip_if_unused
-from pipeline.io import video
+from pipeline.io.video.encoding import encoding
 from pipeline.params.file import load
 from pipeline.runtime.progress import notice
 from tests.conftest import IN_PROCESS, change_params
@@ -30,7 +31,12 @@ def save(name, frames):
     path = Path("raw", name)
     (path.parent if path.suffix else path).mkdir(parents=True, exist_ok=True)
     if path.suffix:
-        return video.write_mp4(path, [np.atleast_3d(x) * np.ones(3, np.uint8) for x in frames], "10/1", 10)
+        frames = [np.atleast_3d(x) * np.ones(3, np.uint8) for x in frames]
+        quick = {"preset": "ultrafast"} if len(frames[0]) > 200 else {}
+        with encoding(path, Fraction(10), 10, generated=False, x264=quick) as append:
+            for rgb in frames:
+                append(rgb)
+        return
     for t, frame in enumerate(frames):
         cv2.imwrite(str(path / f"{t:04d}.png"), np.atleast_3d(frame)[..., ::-1])
 

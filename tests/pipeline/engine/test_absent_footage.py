@@ -118,8 +118,9 @@ def test_footage_that_dvc_lacks_gets_a_reminder(base, capsys):
     assert "run `dvc add footage/film` before you push" in capsys.readouterr().err
 
 
-def test_a_trial_takes_stored_clips_and_their_given_maps(project, capsys):
+def test_a_trial_takes_stored_clips_and_their_given_maps(project, capsys, monkeypatch):
     """The test clips are so short that it takes two."""
+    monkeypatch.setattr("pipeline.training.rehearsal.SHORTEST_TIMING", 0.0)
     open_copy(FILM)
     shutil.rmtree("footage")
     change_params(paths.PARAMS, {"machine": IN_PROCESS})

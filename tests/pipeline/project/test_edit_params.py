@@ -8,7 +8,7 @@ from ruamel.yaml import YAML
 
 from pipeline import paths
 from pipeline.errors import InputError
-from pipeline.project.edit_params import copy_entry, editing, put
+from pipeline.project.edit_params import copy_entry, editing, loads, parsed, put
 
 NEW = {"steps": 5, "crop": None, "sizes": [1, 2]}
 
@@ -138,3 +138,11 @@ def test_a_full_disk_changes_nothing(project, monkeypatch):
     with pytest.raises(InputError, match=r"params\.yaml cannot be changed: .*No space left on device"):
         set_value(["b"], 2)
     assert paths.PARAMS.read_text() == "a: 1\n" and not list(project.glob(".unfinished*"))
+
+
+def test_unwritten_settings_have_plain_values_and_follow_an_edited_anchor():
+    content = loads(
+        "datasets:\n  a: {train: &a {seed: &n 0x10, steps: 1}}\n  'b': {train: {<<: *a, x: [1e-3, !!str 5]}}"
+    )
+    put(content, ["datasets", "a", "train", "steps"], 2, inherited=True)
+    assert repr(parsed(content).as_written("train", "b")[1]) == "{'seed': 16, 'steps': 2, 'x': [0.001, '5']}"

@@ -180,8 +180,9 @@ def test_pose(backend, clip, weights, monkeypatch):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("backend", of("edges"))
-def test_edges(backend, clip):
+def test_edges(backend, clip, monkeypatch):
     """The frames do not show a face. Only `face_sketch_given` finds landmarks."""
+    monkeypatch.setattr("pipeline.preprocessing.backends.edges.hed.LARGEST", 128)
     options = {}
     if backend == "face_sketch_dlib":
         options[backend] = {"predictor_weights": str(stand_ins.shape_predictor(clip.parent / "points.dat"))}
