@@ -147,7 +147,7 @@ else
 endif
 
 test-in-turn:
-	@$(MAKE) --no-print-directory --keep-going -j 1 test-without-browser test-browser
+	@MAKEFLAGS= $(MAKE) --no-print-directory --keep-going test-without-browser test-browser
 
 test-without-browser:
 	$(PYTEST) $(SLOW) --part=flows --part=dvc --part=gpu --part=pipeline --part=apps --part=releases \

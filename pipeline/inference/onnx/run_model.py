@@ -52,7 +52,7 @@ class Model:
         self._inputs = dict(self.about["inputs"])
         looks = self._inputs.pop("looks", None)
         self._looks = {"looks": stored(folder, "looks", looks)[seed % looks["count"]]} if looks else {}
-        self._unjudged = {one["name"] for one in self.about["extra_maps"] if one["dtype"] != "uint8"}
+        self._unjudged = {one["name"] for one in self.about.get("extra_maps", ()) if one["dtype"] != "uint8"}
         palette = self.about.get("palette") or {}
         self._may_be_mask = palette.get("has_two_classes", False)
         self._streets = palette.get("streets", {})
