@@ -25,6 +25,7 @@ from typing import Any
 
 import numpy as np
 import torch
+import torch.fx.config
 
 from pipeline.inference.appearances import VARIANTS, appearance_tables
 from pipeline.inference.examples import OBJECTS, ExampleMaps
@@ -159,6 +160,7 @@ def write_steps(
         step = StepModule(generator, first=True)
         _, *state = step(*(inputs[name] for name in step.inputs()))
     names = step_files(generator, opener)
+    torch.fx.config.do_not_emit_stack_traces = True  # they are slow, and would name the user's folders
     for name in dict.fromkeys(names):
         image_network = exportable(opener.network) if opener and name != names[-1] else None
         step = StepModule(generator, first=name == "first.onnx", opener=image_network)

@@ -14,6 +14,7 @@ from pipeline.inference.examples import ExampleMaps
 from pipeline.inference.onnx import export
 from pipeline.inference.onnx.run_model import Model
 from pipeline.inference.onnx.step_module import StepByStep, StepModule
+from tests.conftest import REPOSITORY
 from tests.support.onnx_models import FRAMES, Trained
 
 
@@ -84,6 +85,11 @@ def test_the_script_in_the_folder_makes_the_example(exported, tmp_path):
     # bicubic sampling amplifies rounding errors of random weights
     allowed = 2 if trained.generator.network.scales[0].flow_from_maps else 1
     assert np.abs(np.load(tmp_path / "example.npy").astype(int) - trained.frames()).max() <= allowed
+
+
+def test_no_file_names_a_folder_of_this_machine(exported):
+    folders = [str(folder).encode() for folder in (REPOSITORY, exported[0].parent, Path(torch.__file__).parent)]
+    assert [file.name for file in exported[0].iterdir() if any(map(file.read_bytes().__contains__, folders))] == []
 
 
 def test_looks_give_things_their_appearance(tmp_path):
