@@ -11,7 +11,7 @@ export DO_NOT_TRACK = 1
 unexport PYTHONDONTWRITEBYTECODE  # without compiled files, each stage would compile its imports again
 
 .DEFAULT_GOAL := help
-.PHONY: help install demo demo-2k demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke smoke-real camvid test test-fast test-slow test-in-turn test-without-browser test-with-browser test-apps-when-idle test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 check-networks gpu-check release-hashes dvc-yaml params-yaml docs docs-pages
+.PHONY: help install demo demo-2k demo-street demo-edit demo-remove demo-portrait demo-face demo-person tables train-demo pretrained smoke smoke-real camvid test test-fast test-slow test-in-turn test-without-browser test-with-browser test-apps test-browser test-gpu-when-idle check-hashes test-all check format server test-detectron2 check-networks gpu-check release-hashes dvc-yaml params-yaml docs docs-pages
 
 help:  ## list the targets
 	@grep -E '^[a-z0-9-]+:.*##' Makefile | sed -E 's/:.*## /\t/' | expand -t 18
@@ -147,22 +147,22 @@ else
 endif
 
 test-in-turn:
-	@MAKEFLAGS= $(MAKE) --no-print-directory --keep-going test-without-browser test-with-browser
+	@$(MAKE) --no-print-directory --keep-going -j 1 test-without-browser test-with-browser
 
 test-without-browser:
 	$(PYTEST) $(SLOW) --part=flows --part=dvc --part=gpu --part=pipeline --part=releases \
 	  --deselect tests/test_gpu_path.py::test_on_shapes
 
-test-with-browser:  # the browser often waits, so the applications get the time that it leaves
-	@$(MAKE) --no-print-directory --keep-going -j 2 test-browser test-apps-when-idle
+test-with-browser:  # the browser tests leave a core partly idle, which the application tests use
+	@$(MAKE) --no-print-directory --keep-going -j 2 test-browser test-apps
 
-test-apps-when-idle:
+test-apps:
 	nice -n 5 env $(PYTEST) --durations 10 --part=apps
 
 test-browser:  # not in parallel, because they measure how videos play
 	python -m pytest -q --durations 10 --part=browser
 
-test-gpu-when-idle:  # these measure no times, so they can use the time in which the other tests wait
+test-gpu-when-idle:  # these tests do not depend on timing, so they can run at the lowest priority
 	nice -n 19 env $(PYTEST) $(SLOW) --part=gpu -k test_on_shapes
 
 check-hashes: install  ## fail if pipeline/runtime/released.csv is out of date
