@@ -113,7 +113,7 @@ class FakeGpu(TorchDispatchMode):
             mock.patch.multiple(torch.cuda, **ALLOCATOR_LIMITS),
             mock.patch.object(torch.Tensor, "pin_memory", lambda tensor: tensor),
             mock.patch.object(FakeTensor, "numpy", _zeros_like),
-            # a new layer would repeat the same operations 15 times
+            # spectral norm initializes each layer with 15 identical iterations
             mock.patch.object(_SpectralNorm, "_power_method", lambda norm, weight, _: POWER_METHOD(norm, weight, 1)),
             # inference mode would hide the operations that others consist of
             mock.patch("torch._C._InferenceMode", lambda _: torch.no_grad()),

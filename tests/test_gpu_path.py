@@ -5,6 +5,7 @@ Without `fake_gpu`, only a GPU would show these mistakes.
 
 import ast
 import json
+import os
 import subprocess
 import sys
 from functools import cache
@@ -24,7 +25,7 @@ from tests import missing_packages
 from tests.conftest import REPOSITORY
 from tests.gpu_cases import CASES, NOT_COVERED
 
-COMPUTING_SECONDS = 5400  # some of these tests get only the processor time that all others leave
+COMPUTING_SECONDS = 5400 if os.nice(0) else 1500  # at a low priority, these tests wait for all others
 pytestmark = pytest.mark.timeout(COMPUTING_SECONDS)
 
 LARGEST = 24

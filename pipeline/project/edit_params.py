@@ -79,8 +79,8 @@ def parsed(content: CommentedMap) -> Params:
 
 
 def _plain(value: Any) -> Any:
-    """Returns what writing and parsing would give, in a fraction of the time."""
-    if isinstance(value, CommentedMap):  # its own copies of merged values miss later changes
+    """Converts ruamel's round-trip types to plain values. Dumping and parsing the file is much slower."""
+    if isinstance(value, CommentedMap):  # `items()` returns stale values after an anchor is edited
         merged = [item for other in reversed([*value.merge]) for item in _plain(other).items()]
         value = dict([*merged, *value.non_merged_items()])
     if isinstance(value, dict):

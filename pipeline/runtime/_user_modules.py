@@ -159,5 +159,4 @@ def _hiding(folders: set[str]) -> Iterator[None]:
 
 
 def _take_modules() -> dict[str, ModuleType]:
-    similar = [name for name in list(sys.modules) if name.startswith(NAME)]  # of thousands, in each call of a backend
-    return {name: sys.modules.pop(name) for name in similar if name.partition(".")[0] == NAME}
+    return {name: sys.modules.pop(name) for name in list(sys.modules) if name.partition(".")[0] == NAME}

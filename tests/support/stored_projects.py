@@ -25,7 +25,7 @@ from pipeline.project import adoption, create, earlier_pages, earlier_trainings,
 from pipeline.runtime.hashing import file_sha256
 from tests.conftest import IN_PROCESS, REPOSITORY
 
-earlier_trainings.MOST_THREADS = 2  # all were trained with one, and trying 64 takes seconds for each job
+earlier_trainings.MOST_THREADS = 2  # stored trainings used one thread; searching 64 takes seconds a job
 
 
 @cache

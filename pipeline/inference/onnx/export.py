@@ -160,7 +160,7 @@ def write_steps(
         step = StepModule(generator, first=True)
         _, *state = step(*(inputs[name] for name in step.inputs()))
     names = step_files(generator, opener)
-    torch.fx.config.do_not_emit_stack_traces = True  # they are slow, and would name the user's folders
+    torch.fx.config.do_not_emit_stack_traces = True  # stack traces would put local paths into the files
     for name in dict.fromkeys(names):
         image_network = exportable(opener.network) if opener and name != names[-1] else None
         step = StepModule(generator, first=name == "first.onnx", opener=image_network)
