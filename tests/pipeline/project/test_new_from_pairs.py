@@ -127,11 +127,12 @@ def test_an_export_takes_a_video_of_16_bits_and_begins_anew_at_its_cut(capsys):
     with pytest.raises(InputError, match=r"has values from 77\.\d+ to 79\.\d+, but the model was trained on 7\d{3}"):
         list(vid2vid.load("model").translate([frame.astype(np.float32) / 100 for frame in thermal(0)]))
     assert "clipped" not in capsys.readouterr().err
-    for option, warming in (("--video", 40), ("--scale-maps --maps", 50)):
+    for option, warming, percent in (("--video", 40, 13), ("--scale-maps --maps", 50, 20)):
         command = f"synthesize --model model {option} raw/warmer --frames-per-second 10 --out out.mp4".split()
         save("warmer", [frame + warming for frame in thermal(0)[:3]])
         main(command)
-        assert re.search(r"but the model was trained on 7\d+ to 7\d+, so \d+% of its pixels", capsys.readouterr().err)
+        warning = f"from {7784 + warming} to {7948 + warming}, but the model was trained on 7784 to 7948, so {percent}%"
+        assert warning in capsys.readouterr().err
         save("warmer", [frame + 1000 for frame in thermal(0)[:3]])
         with pytest.raises(SystemExit, match=r"from 8\d+ to \d+, but the model was trained on 7\d+ to 7\d+: convert"):
             main(command)
