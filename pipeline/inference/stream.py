@@ -66,7 +66,7 @@ class Stream:
             if isinstance(maps, Mapping) and [*maps] == [CAMERA] != names:
                 self._camera = self._camera or self._open_camera()
                 return self._same_size(self._camera(maps[CAMERA]))
-            return self._ready_tensors(self._convert.by_name(maps)) or self._same_size(self._convert(maps))
+            return self._same_size(self._ready_tensors(self._convert.by_name(maps)) or self._convert(maps))
         except MixedSizes as error:
             raise MixedSizes(f"{error}: reset a stream first") from None
 

@@ -37,6 +37,16 @@ def test_a_stream_gives_the_frames_of_a_whole_video_and_begins_anew_after_a_rese
     np.testing.assert_array_equal([stream(one) for one in maps[2:]], [*model.generate(maps[2:])])
 
 
+def test_a_shot_that_begins_with_tensors_refuses_a_camera_of_another_size(model, maps):
+    stream, tensors = model.stream(), {name: torch.from_numpy(x) for name, x in maps[0].items()}
+    stream._open_camera = lambda: lambda _: {name: np.tile(x, (2, 2)) for name, x in maps[0].items()}
+    stream(tensors)
+    stream.reset()
+    stream(tensors)
+    with pytest.raises(vid2vid.InputError, match="another size than those before"):
+        stream({"rgb": np.zeros((96, 192, 3), np.uint8)})
+
+
 def test_the_caller_may_reuse_its_arrays_and_change_the_frames(model, maps):
     stream, buffers, frames = model.stream(), {name: x.copy() for name, x in maps[0].items()}, []
     for one in maps:
