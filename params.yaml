@@ -246,6 +246,7 @@ evaluate:
   pairs: 5
   video_network: null
   metrics: []
+  segmenter: null
 
 report:
   clips: 6

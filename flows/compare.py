@@ -1,10 +1,10 @@
-"""`vid2vid compare`: opens experiments and the videos of other methods, and writes their comparison."""
+"""`vid2vid compare`: opens models, experiments and the videos of other methods, and writes their comparison."""
 
 import logging
 import re
 from collections.abc import Sequence
-from contextlib import suppress
-from dataclasses import replace
+from contextlib import ExitStack, suppress
+from dataclasses import dataclass, replace
 from functools import partial
 from math import ceil
 from pathlib import Path
@@ -14,23 +14,59 @@ import numpy as np
 from dvc.exceptions import DvcException
 
 from flows.experiments import Experiment, open_revision
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.commands.score import other_methods
 from pipeline.commands.score.frame_pairing import FITS
+from pipeline.commands.score.on_dataset import Benchmark
+from pipeline.commands.score.other_methods import ScoredDataset
+from pipeline.commands.score.other_models import JudgedModel
 from pipeline.commands.score.pairing_check import PairingOptions
 from pipeline.commands.score.scored_files import is_pattern
 from pipeline.commands.synthesize.command import prepare_torch
-from pipeline.errors import InputError, with_unit
+from pipeline.engine.checkpoints import model_status
+from pipeline.engine.checkpoints.named_models import find_model, require_trained_code
+from pipeline.errors import InputError, did_you_mean
+from pipeline.evaluation import evaluate
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.evaluation.report import comparison
 from pipeline.evaluation.report.comparison import ComparedMethod
+from pipeline.evaluation.report.gate import Gate
+from pipeline.inference.folder import find_networks, project_datasets
+from pipeline.inference.generator import is_custom
 from pipeline.io import arrays, outputs
-from pipeline.params.file import load
-from pipeline.runtime.progress import notice, track
+from pipeline.io.store import ALL_RESULTS, Store
+from pipeline.params.file import load, load_or_released
+from pipeline.params.metrics import OPTIONAL
+from pipeline.runtime.progress import track
+from pipeline.weights import hub
 
 CHECKED_CLIPS = 50
 """At most this many test clips are read, to see whether all experiments have the same."""
 SEGMENTER = "segmentation.weights_from"
+
+
+@dataclass(frozen=True)
+class Request:
+    """The methods to compare, and how."""
+
+    labels: list[str]
+    """Of all columns, in their order."""
+    folders: dict[str, Path]
+    """The generated videos of other methods, by their labels."""
+    pairing: dict[str, PairingOptions]
+    given_frames: int | None
+    baselines: bool
+    segmenter: str | None
+
+
+@dataclass(frozen=True)
+class Scored:
+    methods: dict[str, ComparedMethod]
+    trivial: list[ComparedMethod]
+    """The baselines, if they are asked for."""
+    clips: list[RealClip]
+    groups: dict[str, str]
+    """See `comparison.write` for both."""
 
 
 @outputs.clean_up_on_signals()
@@ -39,44 +75,137 @@ def run(
     out: Path | None,
     given_frames: int | None = None,
     *,
+    on: str | None = None,
+    segmenter: str | None = None,
+    fail_if_worse: str | None = None,
+    generator: Path | None = None,
     baselines: bool = False,
     common_frames: bool = False,
     pair_by: Sequence[str] = (),
     offset: Sequence[str] = (),
     fit: Sequence[str] = (),
-) -> None:
-    """Writes the page, and prints the table. Each of `names` is NAME, REVISION, REVISION:NAME or LABEL=FOLDER."""
+) -> int:
+    """Writes the page, prints the table, and returns the exit status.
+
+    Each of `names` is NAME, REVISION, REVISION:NAME or LABEL=FOLDER. With `on`, it may be any model.
+    """
     logging.getLogger("dvc").setLevel(logging.CRITICAL)
-    datasets = load(paths.PARAMS).datasets()
-    parsed = dict(_label_and_folder(name, datasets) for name in names)
-    if len(names) < 2 or len(parsed) < len(names):
+    gate = Gate.parse(fail_if_worse) if fail_if_worse is not None else None
+    datasets = project_datasets(required=True) if on else load(paths.PARAMS).datasets()
+    models = dict(filter(None, (_label_and_model(name, datasets, on) for name in names)))
+    parsed = dict(_label_and_model(name, datasets, on) or _label_and_folder(name, datasets) for name in names)
+    if len(parsed) < len(names) or len(names) < (1 if on and not gate else 2):
         raise InputError("name two or more different datasets, revisions, experiments or methods to compare, each once")
     if (given_frames or 0) < 0:
         raise InputError(f"--given-frames {given_frames}: give a number of frames, such as 1")
-    folders = {label: folder for label, folder in parsed.items() if folder}
+    folders = {label: Path(folder) for label, folder in parsed.items() if folder and label not in models}
     chosen = _pairing_options([*folders], given_frames, {"--pair-by": pair_by, "--offset": offset, "--fit": fit})
     chosen = {label: replace(options, common_frames=common_frames) for label, options in chosen.items()}
-    with arrays.temporary_folder() as copies:
-        experiments = _open_experiments([label for label in parsed if label not in folders], datasets, copies)
-        methods = {experiment.label: experiment.as_method() for experiment in experiments}
-        _name_shared_segmenter(experiments)
-        clips, are_same = _common_clips(experiments)
-        groups = experiments[0].groups() if are_same else {}
-        out = out or paths.REPORTS / f"{experiments[0].dataset}.compare"
-        with outputs.writing_folder(out, comparison.written_files) as new:
-            own = _in_workspace(experiments)
-            skip_others = are_same and len({experiment.given_frames for experiment in experiments}) > 1
-            if folders or given_frames or (skip_others and own and not own.recorded_entry().application):
-                if not are_same:
-                    raise InputError(f"{' and '.join(methods)} have different test clips: name only one of them")
-                methods |= _score_on_same_frames(experiments, folders, chosen, given_frames, baselines=baselines)
-            columns = [methods[label] for label in parsed]
-            if baselines:
-                columns += methods[(own or experiments[0]).label].baselines()
-            scored = set.intersection(*(set(column.clip_frames()) for column in columns))
-            lines = comparison.write(columns, new, clips=[clip for clip in clips if clip.name in scored], groups=groups)
-    print(*lines, f"\n{out} has {', '.join(comparison.FILES)}.", sep="\n")
-    print(f"Open this page in a browser: {(out / 'index.html').absolute().as_uri()}")
+    request = Request([*parsed], folders, chosen, given_frames, baselines, segmenter)
+    with arrays.temporary_folder() as copies, ExitStack() as stack:
+
+        def open_output(dataset: str) -> tuple[Path, Path]:
+            folder = out or paths.REPORTS / f"{dataset}.compare"
+            return folder, stack.enter_context(outputs.writing_folder(folder, comparison.written_files))
+
+        if on:
+            benchmark, entry = _open_benchmark(on, segmenter, gate)
+            judged = _open_models(request, models, datasets, on, generator, copies)
+            written, new = open_output(benchmark.scored.folder.name)
+            stack.enter_context(Store(paths.store()).locked(ALL_RESULTS, shared=True))  # against `store prune`
+            scored = _score_on(benchmark, entry, judged, request)
+        else:
+            experiments = _open_experiments([label for label in parsed if label not in folders], datasets, copies)
+            written, new = open_output(experiments[0].dataset)
+            scored = _score_experiments(experiments, request)
+        columns = [*(scored.methods[label] for label in parsed), *scored.trivial]
+        columns += next(filter(None, (method.real_video() for method in columns)), [])
+        common = set.intersection(*(set(column.clip_frames()) for column in columns))
+        clips = [clip for clip in scored.clips if clip.name in common]
+        lines = comparison.write(columns, new, clips=clips, groups=scored.groups)
+    print(*lines, f"\n{written} has {', '.join(comparison.FILES)}.", sep="\n")
+    print(f"Open this page in a browser: {(written / 'index.html').absolute().as_uri()}")
+    if not gate:
+        return 0
+    status, verdict = gate.judge(columns, scored.groups)
+    print(f"\n{verdict}")
+    return status
+
+
+def _label_and_model(name: str, datasets: list[str], on: str | None) -> tuple[str, str] | None:
+    """Parses MODEL and LABEL=MODEL, for --on. Returns None for a revision, and for a folder of videos."""
+    label, _, text = name.partition("=")
+    for own_label, model in ((name, name), (label, text)):
+        is_named = model.partition("@")[0] in datasets or model.startswith(hub.SHARED)
+        if model and (is_named or (find_networks(Path(model).expanduser()) / "generator.json").is_file()):
+            if not on and model not in datasets:
+                raise InputError(f"{model} is a model without scores: name the dataset to score it on with --on")
+            return (own_label, model) if on else None
+    return None
+
+
+def _open_benchmark(name: str, segmenter: str | None, gate: Gate | None) -> tuple[Benchmark, params.Entry | None]:
+    finished, entry = model_status.open_current(name)
+    scored = ScoredDataset.of(finished.folder, entry, segmenter)
+    if gate and gate.metric.key in OPTIONAL:
+        metrics = sorted({*scored.p.metrics, gate.metric.key})
+        scored = replace(scored, p=scored.p.model_copy(update={"metrics": metrics}))
+    machine = load_or_released().machine
+    return Benchmark(finished, scored, machine, prepare_torch(machine, None)), entry
+
+
+def _open_models(
+    request: Request, names: dict[str, str], datasets: list[str], on: str, generator: Path | None, copies: Path
+) -> list[JudgedModel]:
+    """`names`: the model of each label, except for revisions. A revision alone takes the only dataset that is named."""
+    trained = {name for name in datasets if not load(paths.PARAMS).entry(name).is_test_only}
+    named = {name.partition("@")[0] for name in names.values()} & trained or {on} & trained or trained
+    models = []
+    for number, label in enumerate(label for label in request.labels if label not in request.folders):
+        if label in names:
+            folder = find_model(names[label])
+            if generator and is_custom(folder.networks):
+                folder = find_model(names[label], generator)
+            else:
+                require_trained_code(folder)
+            models.append(JudgedModel.of(label, folder))
+        elif _is_revision(label.rpartition(":")[0] or label):
+            models.append(_experiment(label, datasets, named, copies / str(number)).as_model(generator))
+        else:
+            raise InputError(f"{label} is no dataset, revision or folder of a model{did_you_mean(label, datasets)}")
+    return models
+
+
+def _score_on(benchmark: Benchmark, entry: params.Entry | None, models: list[JudgedModel], request: Request) -> Scored:
+    name = benchmark.scored.folder.name
+    methods = benchmark.score(
+        models, request.folders, request.pairing, request.given_frames, baselines=request.baselines
+    )
+    sequences = benchmark.finished.clips("test").set_index("clip")["sequence"]
+    groups = (
+        Experiment(name, name, "", Path()).groups() if entry else {str(clip): one for clip, one in sequences.items()}
+    )
+    whole = [method for method in methods.values() if not method.is_cropped]
+    trivial = whole[0].baselines() if request.baselines and whole else []
+    return Scored(methods, trivial, benchmark.test_clips(), groups)
+
+
+def _score_experiments(experiments: list[Experiment], request: Request) -> Scored:
+    """Takes the stored scores of the experiments, unless they need new ones to be comparable."""
+    methods = {experiment.label: experiment.as_method() for experiment in experiments}
+    _name_shared_segmenter(experiments)
+    clips, are_same = _common_clips(experiments)
+    own = _in_workspace(experiments)
+    skip_others = are_same and len({experiment.given_frames for experiment in experiments}) > 1
+    is_asked = request.folders or request.given_frames or request.segmenter
+    if is_asked or (skip_others and own and not own.recorded_entry().application):
+        if not are_same:
+            raise InputError(f"{' and '.join(methods)} have different test clips: name only one of them, or add --on")
+        if request.segmenter and not comparison.have_same_labels([*methods.values()]):
+            raise InputError(f"--segmenter: {' and '.join(methods)} have different labels: add --on DATASET")
+        methods |= _score_on_same_frames(experiments, request)
+    trivial = methods[(own or experiments[0]).label].baselines() if request.baselines else []
+    return Scored(methods, trivial, clips, experiments[0].groups() if are_same else {})
 
 
 def _label_and_folder(name: str, datasets: list[str]) -> tuple[str, Path | None]:
@@ -130,17 +259,23 @@ def _open_experiments(labels: list[str], datasets: list[str], copies: Path) -> l
     named = {label.rpartition(":")[2] for label in labels if ":" in label or label in datasets} or set(datasets)
     experiments = []
     for number, label in enumerate(labels):
-        revision, colon, dataset = label.rpartition(":")
-        if not (colon or label in datasets):
-            if len(named) != 1:
-                advice = f"for a revision or an experiment, add the dataset, as in {label}:NAME"
-                raise InputError(f"{label} is no dataset: {advice}")
-            revision, dataset = label, next(iter(named))
-        experiment = Experiment(label, dataset, revision, copies / str(number))
+        experiment = _experiment(label, datasets, named, copies / str(number))
+        revision, dataset = experiment.revision, experiment.dataset
         if not revision and experiment.recorded_entry().evaluate != load(paths.PARAMS).entry(dataset).evaluate:
             raise InputError(f"the section evaluate of {dataset} has changed: `vid2vid run {dataset}` applies it")
         experiments.append(experiment)
     return experiments
+
+
+def _experiment(label: str, datasets: list[str], named: set[str], copies: Path) -> Experiment:
+    """`named`: the datasets that a revision without one may mean."""
+    revision, colon, dataset = label.rpartition(":")
+    if not (colon or label in datasets):
+        if len(named) != 1:
+            advice = f"for a revision or an experiment, add the dataset, as in {label}:NAME"
+            raise InputError(f"{label} is no dataset: {advice}")
+        revision, dataset = label, next(iter(named))
+    return Experiment(label, dataset, revision, copies)
 
 
 def _name_shared_segmenter(experiments: list[Experiment]) -> None:
@@ -169,14 +304,7 @@ def _in_workspace(experiments: list[Experiment]) -> Experiment | None:
     return next((experiment for experiment in experiments if not experiment.revision), None)
 
 
-def _score_on_same_frames(
-    experiments: list[Experiment],
-    folders: dict[str, Path],
-    chosen: dict[str, PairingOptions],
-    given_frames: int | None,
-    *,
-    baselines: bool,
-) -> dict[str, ComparedMethod]:
+def _score_on_same_frames(experiments: list[Experiment], request: Request) -> dict[str, ComparedMethod]:
     """Scores the folders, and the experiments whose scores include frames that another method was given or lacks."""
     own = _in_workspace(experiments)
     if own is None:
@@ -184,34 +312,19 @@ def _score_on_same_frames(
     entry = own.recorded_entry()
     if entry.application:
         raise InputError(f"{own.dataset} is a {entry.application}: compare its result with `vid2vid score`")
-    given = max(given_frames or 0, *(experiment.given_frames for experiment in experiments))
-    clips = other_methods.scored_clips(own.dataset, given)
-    opened = {label: other_methods.open_folder(label, path, clips, chosen[label]) for label, path in folders.items()}
-    complete = [clip for clip in clips if all(clip.name in videos for _, videos in opened.values())]
-    if not complete:
-        raise InputError(f"{' and '.join(folders)} have no test clip in common: generate the same clips with all")
-    copied = max((method.copies.stop for method, _ in opened.values() if method.copies), default=0)
-    if given_frames is None and copied > given:
-        notice(f"a method begins with copies of real frames, so all skip {with_unit(copied, 'frame')} of each clip")
-        complete = other_methods.skip_frames(complete, copied)
-    common = [other_methods.covered_part(one, [videos[one.name] for _, videos in opened.values()]) for one in complete]
-    methods = {one.label: one.as_method() for one in experiments if one.given_frames < given or common != clips}
+    given = max(request.given_frames or 0, *(experiment.given_frames for experiment in experiments))
+    clips, skips_copies = other_methods.scored_clips(own.dataset, given), request.given_frames is None
+    opened, common = other_methods.open_folders(request.folders, request.pairing, clips, skips_copies=skips_copies)
+    are_all_new = request.segmenter or common != clips
+    methods = {one.label: one.as_method() for one in experiments if one.given_frames < given or are_all_new}
     if not (methods or opened):
         return {}
+    dataset = ScoredDataset.of(paths.DATA / own.dataset, entry, request.segmenter)
+    trivial = None
+    if request.baselines and own.label in methods:
+        folder = partial(paths.stage, own.dataset)
+        trivial = evaluate.open_videos(
+            folder("clips"), dataset.stage("segmentation"), folder("dataset"), folder("synthesize")
+        )
     device = prepare_torch(load(paths.PARAMS).machine, None)
-    with_scores = partial(other_methods.with_scores, clips=common, dataset=own.dataset, entry=entry, device=device)
-    scored = {}
-    for label, (method, videos) in opened.items():
-        if method.is_cropped:
-            (scored[label],) = with_scores([method], cropped=videos)
-        else:
-            methods[label] = method
-    if methods:
-        together = with_scores([*methods.values()], baselines=baselines and own.label in methods)
-        scored |= dict(zip(methods, together, strict=True))
-    # A method from a folder has no record of its training, so only the models have a description of the test.
-    for one in (one for one in experiments if one.label in scored):
-        new, about = scored[one.label].scores, one.scores["test"].keys() & {"footage", "left_out"}
-        test = new["test"] | {name: one.scores["test"][name] for name in about}
-        scored[one.label] = replace(scored[one.label], scores=new | {"test": test})
-    return scored
+    return other_methods.score_methods(methods, opened, common, dataset, device, baselines=trivial)

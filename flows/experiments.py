@@ -12,21 +12,25 @@ from dvc.api import DVCFileSystem
 
 from flows.get_dataset import as_input_errors, open_subfolder
 from pipeline import params, paths
+from pipeline.commands.score.other_models import JudgedModel
 from pipeline.engine.cache import records
 from pipeline.engine.checkpoints import model_status
 from pipeline.engine.checkpoints.model_records import portable_settings
+from pipeline.engine.checkpoints.named_models import require_trained_code
 from pipeline.engine.checks.split_leaks import sequence_groups
 from pipeline.engine.stages import STAGES
 from pipeline.errors import InputError
 from pipeline.evaluation.real_clips import ReadFrame, RealClip
-from pipeline.evaluation.report.comparison import ComparedMethod, scoring_settings
+from pipeline.evaluation.report.comparison import ComparedMethod, given_mark, scoring_settings
 from pipeline.inference import provenance
+from pipeline.inference.folder import REFERENCES, ModelFolder
 from pipeline.io import arrays, dvc_lock
 from pipeline.io.split_table import read_index
 from pipeline.params.file import load, parse
 from pipeline.params.metrics import WARPED_REFERENCE
 from pipeline.params.model_types import require_ability
 from pipeline.preprocessing.clips import raw_files
+from pipeline.runtime.hashing import file_sha256
 from pipeline.runtime.text import decode
 
 UNCOMPARED = ("quality_page", "report", "tables")
@@ -97,12 +101,15 @@ class Experiment:
     @cached_property
     def scores(self) -> dict[str, Any]:
         require_ability(self._entry.model_type, "compare", self.label)
+        if self._entry.is_test_only:
+            raise InputError(f"{self.label} has only test clips: name it with --on {self.dataset}, after the models")
         file = self.file("evaluate", "metrics.json")
         are_own = self._has_recorded_results if self.revision else model_status.has_own_results(self.dataset)
         if not (file.is_file() and are_own):
             where = " at that revision" if self.revision else ""
             raise InputError(
-                f"{self.label} has no scores of its model: `vid2vid run {self.dataset}`{where} computes them"
+                f"{self.label} has no scores of its model: `vid2vid run {self.dataset}`{where} computes them. "
+                f"To score other models on its clips, use --on {self.dataset}"
             )
         return dict(json.loads(file.read_bytes()))
 
@@ -141,19 +148,35 @@ class Experiment:
         def open_video(clip: str) -> ReadFrame:
             return arrays.reading(self.file("synthesize", f"{clip}/frames.zip"))["rgb"].__getitem__
 
-        label, note = self.label, ""
-        if WARPED_REFERENCE in self.scores:
-            label += " (ref.)"
-            note = "(ref.) marks a model that gets the first real frame of each clip, which is then not scored."
-        elif self.given_frames:
-            label += " (given)"
-            note = "(given) marks a model that starts from the first real frames of each clip, which are not scored."
+        mark, note = given_mark(has_reference=WARPED_REFERENCE in self.scores, given=self.given_frames)
+        classes = self.file("dataset", "test_classes.csv")
         return ComparedMethod(
-            label,
+            f"{self.label} {mark}".strip(),
             open_video,
             self.scores,
             settings=self.settings,
             losses=self.file("train", "losses.csv"),
             note=note,
             scored_with=scoring_settings(self.recorded_entry()),
+            labels_hash=file_sha256(classes) if classes.is_file() else "",
         )
+
+    def as_model(self, generator: Path | None) -> JudgedModel:
+        """Fetches the model of a revision. Its custom code is `generator`, or else that of the workspace."""
+        record = self.file("train", f"networks/{provenance.FILE}")
+        for name in ("generator.json", "generator.safetensors", REFERENCES):
+            self.file("train", f"networks/{name}")
+        if not (record.parent / "generator.json").is_file():
+            raise InputError(f"{self.label} has no model: commit dvc.lock after `vid2vid run {self.dataset}`")
+        entry = self.recorded_entry()
+        if clips := provenance.read(record.parent).get("settings", {}).get("clips"):
+            size = {side: clips[side] for side in ("width", "height")}
+            entry = entry.model_copy(update={"clips": entry.clips.model_copy(update=size)})
+        folder = ModelFolder(self.dataset, record.parent, entry, generator_file=entry.train.generator.path)
+        if not generator:
+            require_trained_code(folder)
+        if entry.synthesize.first_frame == "image_generator":
+            for name in ("image_generator.json", "image_generator.safetensors"):
+                self.file("train_image_generator", f"networks/{name}")
+        image_generator = self.copies / paths.networks(paths.stage(self.dataset, "train_image_generator"))
+        return JudgedModel(self.label, folder.with_generator_file(folder.generator_file and generator), image_generator)

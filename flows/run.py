@@ -95,7 +95,8 @@ def _run_up_to(targets: list[Target], to_continue: str, *, allow_training: bool)
         except KeyboardInterrupt, SystemExit:
             log.write(logging.INFO, f"Interrupted; finished work is kept. To continue, run {to_continue}.", "stderr")
             raise
-    if scheduler.has_succeeded and is_unused(*targets[0], prepared.all_params):
+    is_test_only = prepared.all_params.entry(targets[0].dataset).is_test_only
+    if scheduler.has_succeeded and is_unused(*targets[0], prepared.all_params) and not is_test_only:
         log.say(f"{targets[0]} is not used: see {paths.PARAMS}")
     elif scheduler.has_succeeded and not has_work:
         log.say(f"{targets[0]} is up to date")

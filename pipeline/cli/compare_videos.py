@@ -17,14 +17,33 @@ def add_commands(commands: Commands) -> None:
 
 def _add_compare(commands: Commands) -> None:
     compare = add_command(
-        commands, "compare", "flows.compare:run", "compare experiments and other methods in one table"
+        commands, "compare", "flows.compare:run", "compare models, experiments and other methods in one table"
     )
     compare.add_argument(
         "names",
         nargs="+",
         metavar="NAME",
         help="a dataset, a DVC experiment or git revision, both (REVISION:NAME), "
-        "or LABEL=FOLDER with the videos of another method",
+        "or LABEL=FOLDER with the videos of another method; with --on, also NAME@STEP, the folder of a model, "
+        "or hf:OWNER/MODEL",
+    )
+    compare.add_argument(
+        "--on", metavar="DATASET", help="generate and score the test clips of this dataset with all models"
+    )
+    compare.add_argument(
+        "--segmenter",
+        metavar="MODEL",
+        help="judge how well videos follow their labels: a dataset, a folder, or OWNER/MODEL on the Hugging Face hub",
+    )
+    compare.add_argument(
+        "--fail-if-worse",
+        nargs="?",
+        const="resnet_distance",
+        metavar="METRIC[:MARGIN]",
+        help="exit with status 3 if the first model is worse than another; default: resnet_distance:0.01",
+    )
+    compare.add_argument(
+        "--generator", type=Path, metavar="FILE", help="with --on: the code of the models with a custom generator"
     )
     compare.add_argument("--out", type=Path, metavar="FOLDER", help="default: reports/NAME.compare")
     compare.add_argument(

@@ -195,6 +195,14 @@ GENERAL_OPTIONS = (
         parse="choices:parse_test_frames",
     ),
     Option(
+        "--test-only",
+        "footage",
+        "use all footage for testing, and train nothing: a dataset for `vid2vid compare --on`",
+        SWITCH,
+        conflicts=(Conflict(("--for", "--size", "--max-frames", "--test-frames"), "it keeps all frames for testing"),),
+        works_with_like=True,
+    ),
+    Option(
         "--group-by",
         "footage",
         "hold out whole groups of videos for testing, as in '*/{group}' for the second folder or '{group}_*'; "

@@ -49,6 +49,8 @@ def new(path: Path | None, name: str | None, task: str | None, like: str | None,
                 add_dataset.warn_of_cpu(name, like)
         elif path and chosen:
             add_dataset.from_footage(name, path, chosen, choices, **options)
+        if choices.test_only:
+            add_dataset.keep_for_testing(name, like)
         add_dataset.print_next_steps(name, choices, is_copy=bool(like))
 
 

@@ -37,6 +37,9 @@ def _add_export_dataset(commands: Commands) -> None:
     export.add_argument("dataset")
     export.add_argument("folder", type=Path, help="new folder")
     export.add_argument("--split", choices=["train", "test"], help="export only this split; default: both")
+    export.add_argument(
+        "--optical-flow", action="store_true", help="also write the optical flow as .flo files, with its confidence"
+    )
     layout = export.add_mutually_exclusive_group()
     layout.add_argument(
         "--videos", action="store_true", help="a video for each clip and map; default: folders of images"

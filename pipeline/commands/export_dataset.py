@@ -4,12 +4,11 @@ from dataclasses import replace
 from pathlib import Path
 
 from pipeline import params, paths
-from pipeline.engine.checkpoints import model_status
+from pipeline.engine.checkpoints.model_status import open_current
 from pipeline.errors import InputError
 from pipeline.io import outputs
-from pipeline.params.file import Params, load
-from pipeline.params.model_types import require_ability
-from pipeline.preprocessing.dataset.export import diffusion, exact, flat_controls, nvidia
+from pipeline.params.file import load
+from pipeline.preprocessing.dataset.export import diffusion, exact, flat_controls, flow_files, nvidia
 from pipeline.preprocessing.dataset.export.clips import Export, ExportClip, clips_to_export
 from pipeline.preprocessing.dataset.finished import DatasetVersion, FinishedDataset
 from pipeline.preprocessing.dataset.page_address import quality_page_hint
@@ -24,18 +23,17 @@ def run(
     control: str | None = None,
     skeleton: str | None = None,
     split: str | None = None,
+    optical_flow: bool = False,
 ) -> None:
     """Exports a dataset to the new `folder`, and prints how to use it.
 
-    With `trainer`, the dataset may also be one that `vid2vid get-dataset` has fetched.
+    The dataset may also be one that `vid2vid get-dataset` has fetched.
     """
     _check_options(videos=videos, trainer=trainer, control=control, skeleton=skeleton, split=split)
-    is_fetched = any((place / paths.ORIGIN).is_file() for place in (paths.DATA / dataset, Path(dataset)))
-    if trainer and is_fetched:
-        finished, workers = FinishedDataset.open(dataset), None
-    else:
-        all_params = load(paths.PARAMS)
-        finished, workers = _open_in_project(dataset, all_params), all_params.machine.workers
+    finished, entry = open_current(dataset)
+    workers = load(paths.PARAMS).machine.workers if entry else None
+    if optical_flow and not finished.has("optical_flow"):
+        raise InputError(f"--optical-flow: {dataset} has none: set optical_flow.backend, and run it again")
     outputs.require_new_folder("FOLDER", folder)
     version = DatasetVersion(finished.folder)
     clips = _select_clips(dataset, finished, trainer=trainer, skeleton=skeleton, split=split)
@@ -47,14 +45,18 @@ def run(
         elif trainer:
             lines = diffusion.write(export, control)
         else:
-            lines = exact.write(export, all_params.entry(dataset), videos=videos)
+            lines = exact.write(export, entry.train if entry else params.Train(), videos=videos)
+        if optical_flow:
+            lines.append(flow_files.write(export, finished))
+        elif not trainer and finished.has("optical_flow"):
+            lines.append("To export the optical flow, too, add --optical-flow.")
         if trainer or videos:
             lines += flat_controls.warnings(clips)
         version.require_same(finished.maps)
         outputs.require_new_folder("FOLDER", folder)  # it may have been made since
     print(*lines, sep="\n")
-    if not is_fetched:
-        _print_advice(dataset, all_params.entry(dataset), clips)
+    if entry:
+        _print_advice(dataset, entry, clips)
 
 
 def _check_options(
@@ -66,13 +68,6 @@ def _check_options(
         raise InputError("--control only works with --for")
     if skeleton == "dwpose" and not (videos or trainer == "diffusion"):
         raise InputError("--skeleton only works with --for diffusion or --videos: other layouts have the keypoints")
-
-
-def _open_in_project(dataset: str, all_params: Params) -> FinishedDataset:
-    all_params.require(dataset)
-    require_ability(all_params.entry(dataset).model_type, "export_maps", dataset)
-    model_status.require_current(dataset, "dataset")
-    return FinishedDataset(paths.DATA / dataset)
 
 
 def _select_clips(
@@ -95,5 +90,5 @@ def _print_advice(dataset: str, entry: params.Entry, clips: list[ExportClip]) ->
     test = next((clip.name for clip in clips if clip.row["split"] == "test"), None)
     if test and not entry.application:
         print(f"To compare another method, save its video of each test clip like RESULTS/{test}.mp4, then run:")
-        print(f"  vid2vid compare {dataset} other=RESULTS")
+        print(f"  vid2vid compare {'--on ' * entry.is_test_only}{dataset} other=RESULTS")
     print(quality_page_hint(dataset))

@@ -30,12 +30,16 @@ def show_result(targets: list[Target], all_params: Params) -> None:
         log.say(quality_page_hint(dataset))
     elif stage == "report" and Target("quality_page", dataset) not in targets and is_quality_page_stale(dataset):
         log.say(f"The quality page is out of date: vid2vid run {dataset} --stage quality_page")
+    if stage == "report" and all_params.entry(dataset).is_test_only:
+        log.say(f"{dataset} has only test clips. To score models on them: vid2vid compare MODEL... --on {dataset}")
+    if Target("segmentation_scores", dataset) in targets:
+        _show_label_scores(dataset)
     pages = (folder / "index.html" for folder in (paths.page(dataset, stage), target.folder))
     if not (page := next(filter(Path.is_file, pages), None)):
         return
     if stage == "report":
         entry = all_params.entry(dataset)
-        _show_scores(dataset, is_custom=entry.train.generator.kind.runs_user_code)
+        _show_scores(dataset, entry)
         if entry.segmentation.backend and entry.train.generator.kind.can_be_played:
             log.say(f"To draw on the labels: vid2vid play {dataset}")
     if (warnings := paths.warnings(target.folder)).is_file():
@@ -47,10 +51,19 @@ def show_result(targets: list[Target], all_params: Params) -> None:
     log.say(f"Open this page in a browser: {page.absolute().as_uri()}")
 
 
-def _show_scores(dataset: str, *, is_custom: bool) -> None:
+def _show_label_scores(dataset: str) -> None:
+    file = paths.stage(dataset, "segmentation_scores") / "metrics.json"
+    if file.is_file() and (miou := json.loads(file.read_text()).get("miou")) is not None:
+        log.say(f"The predicted labels have an mIoU of {miou:.3f} against the ground truth of the test frames.")
+
+
+def _show_scores(dataset: str, entry: params.Entry) -> None:
     """Prints the table and the result of the report."""
     file = paths.stage(dataset, "evaluate") / "metrics.json"
     if file.is_file():  # not after a `dvc pull` of the report alone
-        table = ModelScores.of(json.loads(file.read_text()), is_custom=is_custom)
+        scores = json.loads(file.read_text())
+        table = ModelScores.of(scores, is_custom=entry.train.generator.kind.runs_user_code)
         legend = "* marks the best value. Arrows point to better ones; sharpness is best at 1."
         log.say("\n".join(["", *as_lines(table.labels, table.rows), legend, table.result, ""]))
+        if entry.segmentation.backend and "miou" not in scores["vid2vid"]:
+            log.say("For an mIoU, set evaluate.segmenter: by default, a model does not judge labels that it has made.")

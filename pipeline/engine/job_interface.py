@@ -10,6 +10,8 @@ from typing import Any, ClassVar
 
 from pipeline import params, paths
 from pipeline.engine.declaration import ALL_MAPS, MAPS, Need, Stage
+from pipeline.engine.needed_weights import other_segmenter
+from pipeline.evaluation import segmenters
 from pipeline.io import manifest
 from pipeline.io.manifest import Row
 from pipeline.io.store import Store
@@ -123,6 +125,8 @@ class JobKind(ABC):
         all_extra = {name: folders["extra_maps"] / name for name in self.entry.extra_maps if "extra_maps" in folders}
         all_maps = Maps(**{name: folders.get(name) for name in params.MAPS}, **all_extra)
         others = {MAPS: maps, ALL_MAPS: all_maps, "own_labels": own_labels}
+        if params.Evaluate in self.stage.settings.values() and other_segmenter(self.entry):
+            folders = folders | {"segmentation_model": segmenters.find(str(self.entry.evaluate.segmenter)).resolve()}
         return {**dict.fromkeys(self.stage.reads()), **folders, **others}
 
     def _earlier_keys(self) -> dict[str, dict[str, str]]:

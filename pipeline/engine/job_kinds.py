@@ -147,6 +147,16 @@ class SplitJobs(JobKind):
     def arguments(self, name: str, inputs: Inputs) -> dict[str, Any]:
         return self._shared_arguments | {"split": name}
 
+    def check_before_computing(self) -> None:
+        if not (self.entry.is_test_only or self.entry.model_type == "edit" or self._has_training_clips()):
+            raise InputError(
+                "dataset: there are no train clips; check the source's test_... settings, "
+                "or set source.test_only to score other models on this dataset"
+            )
+
+    def _has_training_clips(self) -> bool:
+        return any(row["split"] == "train" for row in self.clips)
+
     def add_files(self, output: Path) -> None:
         if names := sorted(self.entry.extra_maps):  # in no key, so that a further map trains nothing again
             (output / paths.EXTRA_MAPS).write_text("\n".join(names))

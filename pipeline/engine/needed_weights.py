@@ -6,6 +6,7 @@ from typing import Any
 
 from pipeline import applications, params, weights
 from pipeline.engine.stages import STAGES, TRAININGS
+from pipeline.evaluation import segmenters
 from pipeline.params.file import Params
 from pipeline.params.preprocessing import HUB_EFFICIENTNET, WITH_EFFICIENTNET
 from pipeline.params.training import HUB_MOBILENET, TORCHVISION_MOBILENET
@@ -65,11 +66,18 @@ def _unnamed_weights(dataset: str, all_params: Params, stages: set[str]) -> Iter
     if train.generator.reference and entry.pose.backend and stages & {"train", "synthesize"}:
         patterns.append("mediapipe-person_points")  # it finds the outline of a reference
     if params.Evaluate in used:
+        yield from other_segmenter(entry).values()
         patterns += [metric.weights for metric in entry.evaluate.asked_metrics()]
         if "pck" in entry.evaluate.metrics:
             patterns += read_constant(backends.built_in_modules()["pose_detr_mediapipe"], "WEIGHTS", ())
     for pattern in patterns:
         yield from fnmatch.filter(weights.table(), pattern)
+
+
+def other_segmenter(entry: params.Entry) -> dict[str, str]:
+    """Returns `evaluate.segmenter` with its weights, unless they are an input of the stage anyway."""
+    name = entry.evaluate.segmenter
+    return {"evaluate.segmenter": segmenters.locate(name)} if name and name != entry.segmentation.weights_from else {}
 
 
 def weight_settings(name: str, values: dict[Any, Any]) -> Iterator[tuple[str, str]]:

@@ -139,6 +139,7 @@ class SequenceJobs(JobKind):
     def warnings(self) -> list[str]:
         sequences = list(self.sequences.values())
         divided = split_leaks.divided_people(self.entry.source, sequences)
-        no_training = sequence_checks.missing_split(sequences, self.dataset, ["training"])
+        needed = [] if self.entry.is_test_only else ["training"]
+        no_training = sequence_checks.missing_split(sequences, self.dataset, needed)
         unforeseen = file_roles.warnings(self.entry.source, sequences, self.upstream.raw)
         return list(filter(None, [*self._duplicates.notices(self.dataset), no_training, *divided, *unforeseen]))

@@ -17,12 +17,18 @@ def skip_if_unused(stage: str, dataset: str) -> bool:
         manifest.write(folder, [])
         if STAGES[stage].has_metrics:
             (folder / "metrics.json").write_text("{}\n")  # DVC needs it
+        if STAGES[stage].is_main_model:  # and these
+            paths.networks(folder).mkdir()
+            paths.previews(folder).mkdir()
+            paths.losses(folder).write_text("step\n")
     return True
 
 
 def is_unused(stage: str, dataset: str, all_params: Params) -> bool:
     all_params.require(dataset)
     entry = all_params.entry(dataset)
+    if entry.is_test_only and (STAGES[stage].trains_generator or STAGES[stage].needs_tests):
+        return True
     if is_used := STAGES[stage].is_used:
         return not is_used(entry, dataset)
     if stage in params.OPTIONAL_SECTIONS:

@@ -18,7 +18,7 @@ from pipeline.context import ForClips, StageContext, one_by_one
 from pipeline.evaluation.map_scores import open_labels, true_labels
 from pipeline.evaluation.real_clips import ReadFrame, RealClip, Videos, real_clips
 from pipeline.evaluation.scoring import score
-from pipeline.evaluation.seen_footage import SplitFacts, fair_test
+from pipeline.evaluation.seen_footage import SplitFacts, TrainingFootage, fair_test
 from pipeline.io import arrays
 from pipeline.io.images.pixels import resized
 from pipeline.io.split_table import read_index
@@ -46,34 +46,33 @@ def run(
     Only applications pass `scored_as`, to score other frames than the generator's.
     """
     all_clips = real_clips(clips, optical_flow, dataset, synthesize)
-    unseen, about = fair_test(all_clips, clips, dataset, train, split_facts, context.for_clips)
+    training = TrainingFootage.of_dataset(clips, dataset, train)
+    unseen, about = fair_test(all_clips, clips, dataset, training, split_facts, context.for_clips)
     test = [scored_as(clip) for clip in unseen]
     videos = open_videos(clips, segmentation, dataset, synthesize, context.for_clips)
-    labels = true_labels(segmentation, segmentation_model, test[0].name)
+    labels = true_labels(segmentation, segmentation_model, test, p.segmenter)
     scores = score(videos, test, p, context.device, labels=labels, for_clips=context.for_clips)
     scores["test"] |= about
     (context.out / "metrics.json").write_text(json.dumps(scores, indent=1) + "\n")
 
 
 def open_videos(
-    clips: Path, segmentation: Path | None, dataset: Path, synthesize: Path, for_clips: ForClips = one_by_one
+    clips: Path, segmentation: Path | None, dataset: Path, synthesize: Path | None, for_clips: ForClips = one_by_one
 ) -> Videos:
-    """Returns a function that opens the generated video of a clip, its baselines and the real video."""
-    colours = _training_colours(clips, segmentation, dataset, for_clips) if segmentation else None
+    """Returns a function that opens the generated video of a clip, if there is one, its baselines and the real one."""
+    has_training = len(read_index(dataset, "train"))
+    colours = _training_colours(clips, segmentation, dataset, for_clips) if segmentation and has_training else None
     return partial(_videos, synthesize, segmentation, colours)
 
 
 def _videos(
-    synthesize: Path, segmentation: Path | None, colours: Colours | None, clip: RealClip
+    synthesize: Path | None, segmentation: Path | None, colours: Colours | None, clip: RealClip
 ) -> dict[str, ReadFrame]:
     """Returns the video of each method."""
     first = clip.rgb(0)
     size = first.shape[1], first.shape[0]
-    videos: dict[str, ReadFrame] = {
-        "vid2vid": clip.open_synthesized(synthesize),
-        "copy_first_frame": lambda t: first,
-        REAL: clip.rgb,
-    }
+    videos = {"vid2vid": clip.open_synthesized(synthesize)} if synthesize else {}
+    videos |= {"copy_first_frame": lambda t: first, REAL: clip.rgb}
     if segmentation and colours is not None:
         label = open_labels(segmentation, clip.name)
 
@@ -81,7 +80,7 @@ def _videos(
             return resized(cv2.applyColorMap(label[clip.times[t]], colours[:, None]), size)
 
         videos["mean_colour_per_label"] = paint_labels
-    return videos | clip.baselines(synthesize)
+    return videos | clip.baselines(synthesize) if synthesize else videos
 
 
 def mean_colours(frames: Iterable[FrameAndLabel]) -> Colours:

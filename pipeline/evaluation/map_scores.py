@@ -1,7 +1,7 @@
 """Scores how well a video follows its maps: labels, edges and poses are found again in its frames."""
 
-from collections.abc import Iterator
-from pathlib import Path
+from collections.abc import Iterator, Sequence
+from pathlib import Path, PurePath
 from typing import Any
 
 import cv2
@@ -9,18 +9,23 @@ import numpy as np
 from jaxtyping import Float32
 from scipy.optimize import linear_sum_assignment
 
-from pipeline.errors import InputError
-from pipeline.evaluation.real_clips import Comparison, ReadFrame, Samples, Scores, TrueLabels
-from pipeline.io import arrays
+from pipeline import paths
+from pipeline.errors import InputError, format_names
+from pipeline.evaluation import segmenters
+from pipeline.evaluation.real_clips import Comparison, ReadFrame, RealClip, Samples, Scores, TrueLabels
+from pipeline.inference import provenance
+from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import resized
 from pipeline.io.keypoints import COCO_BODY, POINTS
-from pipeline.io.palettes import Palette
+from pipeline.io.palettes import VOID, Palette
 from pipeline.params.metrics import BY_KEY, REAL
 from pipeline.preprocessing.backends.edges import canny
-from pipeline.preprocessing.segmenter.iou import confusion, mean_iou
+from pipeline.preprocessing.segmenter import pretrained_model
+from pipeline.preprocessing.segmenter.iou import confusion, iou_by_class, mean_iou
+from pipeline.preprocessing.segmenter.metadata import read_palette
 from pipeline.preprocessing.segmenter.network import Segmenter
-from pipeline.preprocessing.segmenter.scores import kept_given
-from pipeline.weights import load_once
+from pipeline.preprocessing.segmenter.scores import are_predicted, labeller_keys
+from pipeline.weights import hub, load_once
 
 Bodies = Float32[np.ndarray, "_ 17 3"]
 """x, y and score of COCO's keypoints, for each person of a frame."""
@@ -95,51 +100,91 @@ def correct_share(samples: np.ndarray, real: np.ndarray) -> float | None:
     return float(samples[:, 0].sum() / samples[:, 1].sum()) if len(samples) else None
 
 
-def true_labels(segmentation: Path | None, segmentation_model: Path, clip: str) -> TrueLabels | None:
-    """Returns None if there is no segmentation model, or if one has made the labels."""
-    network = segmentation_model / "network.safetensors"
-    if segmentation and network.is_file() and not _are_predicted(segmentation, clip):
-        return TrueLabels(segmentation, network)
-    return None
+def true_labels(
+    segmentation: Path | None, segmentation_model: Path, clips: Sequence[RealClip], name: str | None = None
+) -> TrueLabels | None:
+    """`name`: the user has chosen that model. Without it, returns None for labels that a model has made."""
+    network = segmentation_model / segmenters.NETWORK
+    if not (segmentation and name):
+        is_usable = segmentation and network.is_file() and not are_predicted(segmentation, clips[0].name)
+        return TrueLabels(segmentation, network) if segmentation and is_usable else None
+    if not (network.is_file() or (segmentation_model / hub.SETTINGS[0]).is_file()):
+        raise InputError(f"the segmenter {name} has no segmentation model: name another one")
+    network = network if network.is_file() else segmentation_model
+    own = read_palette(network) if network.is_file() else pretrained_model.whole_palette(network)
+    palette = label_palette(segmentation, clips[0].name)
+    if len(known := {*segmenters.class_table(own, palette).tolist()} - {VOID}) < min(2, len(palette.learned)):
+        raise InputError(
+            f"the segmenter {name} knows {format_names([*own.names().values()])}, "
+            f"but the labels have {format_names([*palette.names().values()])}: choose one with the same classes"
+        )
+    names = [clip.name for clip in clips]
+    is_predicted = any(are_predicted(segmentation, clip) for clip in names)
+    if network.is_file():
+        is_labeller = _model_key(segmentation_model) in labeller_keys(segmentation, names)
+    else:
+        is_labeller = is_predicted and palette.name == PurePath(name.partition("@")[0]).name
+    description = {
+        "name": PurePath(name).name if PurePath(name).is_absolute() else name,
+        "labels": "own" if is_labeller else "predicted" if is_predicted else "given",
+        "unknown_classes": [palette.names()[id_] for id_ in palette.learned if id_ not in known],
+    }
+    return TrueLabels(segmentation, network, {"segmenter": description})
+
+
+def _model_key(folder: Path) -> str | None:
+    """Returns the cache key of a segmentation model: the output of its stage, or a part of an exported model."""
+    if paths.manifest(folder).is_file():
+        return manifest.keys(folder).get(manifest.WHOLE)
+    return provenance.read(folder.parent).get("segmenter")
 
 
 def open_labels(segmentation: Path, clip: str) -> arrays.ArrayView:
     return arrays.reading(segmentation / clip / "segmentation.zip")["label"]
 
 
-def _are_predicted(segmentation: Path, clip: str) -> bool:
-    """Returns whether a network has found the labels. Otherwise, they came with the data."""
-    made_by = arrays.reading(segmentation / clip / "segmentation.zip").attributes
-    backend = made_by.get("parameters", {}).get("p", {}).get("backend", "given")
-    return backend != "given" and not kept_given(segmentation, clip)
+def label_palette(segmentation: Path, clip: str) -> Palette:
+    return Palette(**arrays.reading(segmentation / clip / "segmentation.zip").attributes["palette"])
 
 
 def confusions(c: Comparison) -> Samples:
     """Compares the labels that the segmentation model finds in a video with the labels that the video was made from.
 
     Takes twice `evaluate.pairs` frames, evenly spread. The clip's only sample is its confusion matrix.
+    Pixels of classes that the model lacks are ignored.
     """
     assert c.labels
-    segmentation, network = c.labels
+    segmentation, network, is_named = c.labels
     clip = c.clip
-    model = load_once(Segmenter.load, network, c.device)
-    palette = arrays.reading(segmentation / clip.name / "segmentation.zip").attributes["palette"]
-    if model.palette != Palette(**palette):
+    model = load_once(pretrained_model.load_whole if network.is_dir() else Segmenter.load, network, c.device)
+    palette = label_palette(segmentation, clip.name)
+    if model.palette != palette and not is_named:
         raise InputError(
             f"{network.parent}: "
-            f"the model's palette is {model.palette.name}, but that of the labels is {palette['name']}; "
+            f"the model's palette is {model.palette.name}, but that of the labels is {palette.name}; "
             "see segmentation.weights_from"
         )
+    as_labels = segmenters.class_table(model.palette, palette)
+    if_known = np.full(256, VOID, np.uint8)
+    if_known[as_labels] = as_labels
     counts: dict[str, Any] = {}
     label = open_labels(segmentation, clip.name)
     chosen = np.linspace(0, len(clip.times) - 1, min(2 * c.p.pairs, len(clip.times))).round().astype(int).tolist()
-    for method, video in c.videos.items():
-        for t in chosen:
+    for t in c.track(chosen, "labels"):
+        truth = if_known[label[clip.times[t]]]
+        for method, video in c.videos.items():
             predicted = model.predict(resized(video(t), label.shape[:0:-1])[None])[0]
-            matrix = confusion(model.palette.learned_labels(label[clip.times[t]]), predicted, model.palette.num_labels)
-            counts[method] = counts.get(method, 0) + matrix
+            counts[method] = counts.get(method, 0) + confusion(truth, as_labels[predicted], palette.num_labels)
     return {method: [matrix.tolist()] for method, matrix in counts.items()}
 
 
 def miou(samples: np.ndarray, real: np.ndarray) -> float:
     return mean_iou(samples.sum(axis=0))
+
+
+def pixel_accuracy(samples: np.ndarray, real: np.ndarray) -> float | None:
+    return float(np.trace(samples.sum(axis=0)) / samples.sum()) if samples.any() else None
+
+
+def class_scores(samples: np.ndarray, labels: TrueLabels, clip: RealClip) -> dict[str, float]:
+    return iou_by_class(samples.sum(axis=0), label_palette(labels.segmentation, clip.name))

@@ -84,7 +84,9 @@ class TrueLabels(NamedTuple):
     segmentation: Path
     """The output of that stage."""
     network: Path
-    """The file of a segmentation model that has not made these labels."""
+    """The file of the segmentation model that judges the videos, or a folder of transformers."""
+    description: Mapping[str, Any] = {}
+    """For `test` in metrics.json, if the user has named that model."""
 
 
 @dataclass(frozen=True)

@@ -41,7 +41,7 @@ def score(
     The video FID is computed if `with_fid` is true or the settings name a network for it.
     With `only`, just the scores with these keys are computed.
     """
-    chosen = _choose_metrics(p, only, with_fid=with_fid, with_labels=bool(labels))
+    chosen = _choose_metrics(p, only, with_fid=with_fid, labels=labels)
     for metric in chosen:
         _require_suitable(metric, clips, p)
     comparisons = {clip.name: Comparison(clip, videos, p, device, labels, only) for clip in clips}
@@ -58,6 +58,7 @@ def score(
         "clips": len(clips),
         "frames": sum(len(clip.times) for clip in clips),
         "given_frames": sum(clip.given for clip in clips),
+        **(labels.description if labels else {}),
     }
     sampled = ""
     for metric in chosen:
@@ -68,15 +69,26 @@ def score(
                 sampled = metric.function
             for method in methods:
                 scores[method] |= _pooled_score(metric, samples, method)
+                if labels and metric.when == "with a segmenter":
+                    scores[method]["iou"] = _import_function("map_scores:class_scores")(
+                        samples[method], labels, clips[0]
+                    )
             count = len(samples[REAL])
         test |= {f"{metric.key}_{name}": value for name, value in _score_details(metric, count, clips, p).items()}
     return {**scores, "test": test, "clips": rows}
 
 
-def _choose_metrics(p: params.Evaluate, only: Sequence[str], *, with_fid: bool, with_labels: bool) -> list[Metric]:
+def _choose_metrics(
+    p: params.Evaluate, only: Sequence[str], *, with_fid: bool, labels: TrueLabels | None
+) -> list[Metric]:
     if only:
         return [metric for metric in METRICS if metric.key in only]
-    is_on = {"always": True, "with labels": with_labels, "with a video network": with_fid or p.video_network}
+    is_on: dict[str, object] = {
+        "always": True,
+        "with labels": labels,
+        "with a video network": with_fid or p.video_network,
+    }
+    is_on["with a segmenter"] = labels and labels.description
     return [metric for metric in METRICS if metric.key in p.metrics or is_on.get(metric.when)]
 
 
@@ -186,7 +198,7 @@ def _score_details(metric: Metric, samples: int, clips: list[RealClip], p: param
     return record
 
 
-def _mean_scores(rows: list[dict[str, Any]]) -> dict[str, float | None]:
+def _mean_scores(rows: list[dict[str, Any]]) -> dict[str, Any]:
     """Averages the scores of one method's clips, weighted by their numbers of frames."""
     means: dict[str, float | None] = {}
     for key in [metric.key for metric in METRICS if metric.key in rows[0]]:

@@ -2,14 +2,15 @@
 
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
 from fractions import Fraction
 from functools import partial
+from math import prod
 from pathlib import Path
 from typing import Any
 
 import cv2
 import numpy as np
-import pandas as pd
 
 from pipeline import paths
 from pipeline.context import ForClips
@@ -29,6 +30,9 @@ HASH_DIGITS = 16
 SHARED_IMAGES = 5
 """A copy shares at least this many image files. Unrelated videos may share a black frame."""
 
+FINDING_COPIES = "finding copies"
+"""The title of the subjobs that read training clips."""
+
 SplitFacts = Mapping[str, Any]
 """What only the source knows: see `split_facts` in engine/checks/split_leaks.py."""
 
@@ -40,28 +44,55 @@ def training_files(clips: Path, dataset: Path) -> Spans:
     return provenance.join_spans(_spans(arrays.reading(file).attributes) for file in files if file.is_file())
 
 
+@dataclass(frozen=True)
+class TrainingFootage:
+    """What a model has learned from."""
+
+    files: Mapping[str, Spans]
+    """By what messages call them."""
+    clips: Mapping[Path, range]
+    """The folder and the frames of each training clip that is here."""
+    sequences: frozenset[str] = frozenset()
+    """Those of the scored dataset that have training clips."""
+
+    @classmethod
+    def of_dataset(cls, clips: Path, dataset: Path, train: Path | None) -> TrainingFootage:
+        """Takes the outputs of these stages. The record in `train` knows the initial weights."""
+        initial = provenance.read(paths.networks(train)).get("initial_files", {}) if train else {}
+        files = {"a training file": training_files(clips, dataset), "a training file of the initial weights": initial}
+        return cls(files, training_clips(clips, dataset), frozenset(read_index(dataset, "train")["sequence"]))
+
+
+def training_clips(clips: Path, dataset: Path) -> dict[Path, range]:
+    rows = read_index(dataset, "train").to_dict("records")
+    return {clips / row["clip"]: range(row["start"], row["start"] + row["num_frames"]) for row in rows}
+
+
 def fair_test(
-    test: list[RealClip], clips: Path, dataset: Path, train: Path | None, facts: SplitFacts | None, for_clips: ForClips
+    test: list[RealClip],
+    clips: Path,
+    dataset: Path,
+    training: TrainingFootage,
+    facts: SplitFacts | None,
+    for_clips: ForClips,
 ) -> tuple[list[RealClip], dict[str, Any]]:
     """Returns the clips to score, and `footage` and `left_out` for metrics.json.
 
-    Clips that were trained on are scored only if there are no others. The record in `train` knows the initial weights.
+    Clips that were trained on are scored only if there are no others.
     """
     groups, unusable = (facts["groups"], facts["unusable"]) if facts else ({}, [])
-    initial = provenance.read(paths.networks(train)).get("initial_files", {}) if train else {}
-    known = {"a training file": training_files(clips, dataset), "a training file of the initial weights": initial}
-    training, rows = read_index(dataset, "train"), {row["clip"]: row for row in manifest.clips(clips, "test")}
-    seen = {name: f"repeats the training clip {of}" for name, of in _copies(test, clips, training, for_clips).items()}
+    rows = {row["clip"]: row for row in manifest.clips(clips, "test")}
+    seen = {name: f"repeats the training clip {of}" for name, of in _copies(test, training.clips, for_clips).items()}
     familiar = set[str]()  # sequences of which other frames were trained on
     for clip in test:
         attributes = clip.frames.attributes
-        for what, spans in known.items():
+        for what, spans in training.files.items():
             if _overlap(_spans(attributes), spans):
                 seen[clip.name] = f"is from {what}"
             if _overlap(dict.fromkeys(_hashes(attributes), (0, np.inf)), spans):
                 familiar.add(rows[clip.name]["sequence"])
     familiar |= {rows[name]["sequence"] for name in seen}
-    own = set(training["sequence"])
+    own = training.sequences
     known_groups = {groups.get(sequence) for sequence in own | familiar}
 
     def kind(clip: RealClip) -> str:
@@ -116,16 +147,20 @@ def _overlap(spans: Spans, known: Spans) -> bool:
     return shared >= max(1, min(len(spans), SHARED_IMAGES))
 
 
-def _copies(test: list[RealClip], clips: Path, training: pd.DataFrame, for_clips: ForClips) -> dict[str, str]:
+def _copies(test: list[RealClip], training: Mapping[Path, range], for_clips: ForClips) -> dict[str, str]:
     """Returns a training clip for each test clip that repeats one, also if it was scaled or encoded again."""
-    calls = {clip.name: partial(_thumbnails, clip.folder, clip.times) for clip in test}
-    for row in training.to_dict("records"):
-        times = range(row["start"], row["start"] + row["num_frames"], lookalikes.STEP)
-        calls[row["clip"]] = partial(_thumbnails, clips / row["clip"], times)
-    pixels = int((training["num_frames"] * training["width"] * training["height"]).sum()) // lookalikes.STEP
-    decoded = (np.frombuffer(b64decode(text), np.uint8) for text in for_clips("finding copies", calls, pixels))
-    thumbnails = {name: levels.reshape(-1, SIDE, SIDE) for name, levels in zip(calls, decoded, strict=True)}
-    return lookalikes.find_repeated({clip.name: thumbnails.pop(clip.name) for clip in test}, thumbnails)
+    if not training:
+        return {}
+
+    def thumbnails(title: str, clips: Mapping[Path, range]) -> dict[str, np.ndarray]:
+        calls = {folder.name: partial(_thumbnails, folder, times) for folder, times in clips.items()}
+        pixels = prod(test[0].size) * sum(map(len, clips.values()))
+        decoded = (np.frombuffer(b64decode(text), np.uint8) for text in for_clips(title, calls, pixels))
+        return {name: levels.reshape(-1, SIDE, SIDE) for name, levels in zip(calls, decoded, strict=True)}
+
+    tested = thumbnails("reading the test clips", {clip.folder: clip.times for clip in test})
+    sampled = {folder: times[:: lookalikes.STEP] for folder, times in training.items()}
+    return lookalikes.find_repeated(tested, thumbnails(FINDING_COPIES, sampled))
 
 
 def _thumbnails(clip: Path, times: range) -> str:

@@ -80,6 +80,8 @@ class ModelFolder:
         if dataset in datasets:
             networks = find_networks(paths.stage(dataset, "train"))
             if not (networks / "generator.json").is_file():
+                if load(paths.PARAMS).entry(dataset).is_test_only:
+                    raise InputError(f"{dataset} has only test clips, and no model: name a dataset that trains one")
                 raise InputError(
                     f"{dataset} has no trained model yet: `vid2vid run {dataset}` trains one, "
                     f"and {dataset}@latest is the newest state of a training run that has begun"

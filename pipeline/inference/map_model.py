@@ -53,7 +53,7 @@ from pipeline.maps.conditions.extra import ExtraMapCondition
 from pipeline.maps.conditions.maps import Maps
 from pipeline.maps.conditions.preprocessing import Preprocessing
 from pipeline.maps.converter import MapConverter, Size, near_side
-from pipeline.maps.labels import GivenPalette
+from pipeline.maps.labels import GivenPalette, matching_classes
 from pipeline.maps.values import as_bytes, as_image
 from pipeline.params.metrics import WARPED_REFERENCE
 from pipeline.preprocessing import camera
@@ -149,18 +149,21 @@ class MapModel(Model):
         return Stream(self.generate_frames, self.generator, converter, self._open_camera, seed, pace)
 
     def _scaling_converter(self, palette: GivenPalette) -> MapConverter:
-        """Far larger maps than those of the training give streaks. A refiner scales them itself."""
+        return self.map_converter(palette or self.mislabelled_palette(), self.scaling())
+
+    def scaling(self) -> Callable[[int, int], Size]:
+        """Returns a function that gives the size to which maps are scaled.
+
+        Far larger maps than those of the training give streaks. A refiner scales them itself.
+        """
         has_refiner = isinstance(self.generator.network, RefinedGenerator)
         trained = None if has_refiner or self.kind.shows_person else self.training_size()
 
         def size_for(width: int, height: int) -> Size:
-            return (
-                near_side(width, height, min(trained))
-                if trained and min(trained) < min(width, height)
-                else (width, height)
-            )
+            is_larger = trained and min(trained) < min(width, height)
+            return near_side(width, height, min(trained)) if trained and is_larger else (width, height)
 
-        return self.map_converter(palette or self.mislabelled_palette(), size_for)
+        return size_for
 
     def mislabelled_palette(self) -> str:
         """Returns the name of the model's palette if it has learned from other ids under this name, or else empty text.
@@ -357,7 +360,8 @@ class MapModel(Model):
 
     def write_clip(self, clip: StoredClip, out: Path, p: params.Synthesize, made_by: dict[str, Any]) -> None:
         """Writes `frames.zip` and `video.mp4`, of the longest run of frames without a missing face or person."""
-        require_suitable(clip.maps, self.generator, str(clip.folder))
+        if not clip.converted_size:
+            require_suitable(clip.maps, self.generator, str(clip.folder))
         frames = clip.maps.usable_frames(len(clip.maps))
         if not frames:  # the dataset leaves the clip out, but a result without this file counts as incomplete
             arrays.write(out / "frames.zip", made_by)
@@ -401,16 +405,24 @@ class MapModel(Model):
 
     def _first_frames(self, clip: StoredClip, frames: range, p: params.Synthesize) -> FirstFrames | None:
         if p.first_frame == "given":
-            first = frames[: self.generator.network.past_frames]
-            return real_frames(arrays.reading(clip.folder / "frames.zip")["rgb"][first.start : first.stop])
+            return real_frames(clip.real_frames(frames[: self.generator.network.past_frames]))
         if p.first_frame == "image_generator":
             image_generator = load_once(TrainedImageGenerator, clip.image_generator, self.device)
-            require_suitable(clip.maps, image_generator, "image generator")
+            if not clip.converted_size:
+                require_suitable(clip.maps, image_generator, "image generator")
             return SingleFrames(image_generator)
         return None
 
+    def _read_maps(self, clip: StoredClip, frames: range) -> Iterator[FrameMaps]:
+        """Yields the maps of each frame as the generator takes them."""
+        stored, kind, size = clip.maps.read_each_frame(frames), clip.maps.kind, clip.converted_size
+        if not size:
+            return stored
+        classes = matching_classes(kind.palette, self.kind.palette) if kind.palette and self.kind.palette else ""
+        return map(self.map_converter(classes, lambda *_: size), stored)
+
     def _read_clip(self, clip: StoredClip, frames: range) -> Iterator[FrameMaps]:
-        maps = read_frame_maps(clip.maps, frames, self.generator)
+        maps = with_appearances(lambda: self._read_maps(clip, frames), self.generator, seed=0)
         if not clip.real_flow:
             return maps
         flows = arrays.reading(clip.real_flow / "optical_flow.zip")["optical_flow_1"]
@@ -418,10 +430,10 @@ class MapModel(Model):
 
     def _read_guided(self, clip: StoredClip, frames: range, on_warp: Callable[[Picture], None]) -> Iterator[FrameMaps]:
         """Takes the first real frame as the reference. `on_warp` gets its warped copy before each frame."""
-        reference = arrays.reading(clip.folder / "frames.zip")["rgb"][frames.start]
+        (reference,) = clip.real_frames(frames[:1])
         for t, maps in enumerate(self._guided_clip(clip, frames, reference)):
             on_warp(np.ascontiguousarray(maps[GUIDANCE][..., :3]) if t else reference)  # the frozen baseline
             yield maps
 
     def _guided_clip(self, clip: StoredClip, frames: range, reference: Picture) -> Iterator[FrameMaps]:
-        return guide_clip(clip.maps.read_each_frame(frames), self.kind, reference)
+        return guide_clip(self._read_maps(clip, frames), self.kind, reference)

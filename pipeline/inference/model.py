@@ -17,7 +17,8 @@ from pipeline import params
 from pipeline.errors import InputError
 from pipeline.inference.folder import ModelFolder
 from pipeline.inference.references import GivenReference, References, by_frame
-from pipeline.io.images.pixels import Picture
+from pipeline.io import arrays
+from pipeline.io.images.pixels import Picture, resized
 from pipeline.io.recording import Recording, read_video
 from pipeline.maps.conditions.maps import MapKind, Maps
 from pipeline.maps.converter import MapConverter, Size
@@ -54,6 +55,13 @@ class StoredClip:
     """The folder of the model for first frames. It is only read if `synthesize.first_frame` is image_generator."""
     real_flow: Path | None
     """The folder with the clip's optical flow, if the generator sees it."""
+    converted_size: Size | None = None
+    """If set, the maps are of another dataset. They are converted to the model's classes, and to this size."""
+
+    def real_frames(self, frames: range) -> np.ndarray:
+        """Returns the frames at the size of the generator's maps."""
+        rgb = arrays.reading(self.folder / "frames.zip")["rgb"][frames.start : frames.stop]
+        return np.array([resized(one, self.converted_size) for one in rgb], np.uint8) if self.converted_size else rgb
 
 
 class Model(ABC):

@@ -35,6 +35,10 @@ def trained_on(weights: Path) -> Spans:
     return join_spans(record.get(name, {}) for name in ("training_files", "initial_files"))
 
 
+def knows_footage(record: Mapping[str, Any]) -> bool:
+    return "training_files" in record
+
+
 def read(networks: Path) -> dict[str, Any]:
     """Returns an empty record for a model of a release before 0.9."""
     file = networks / FILE

@@ -76,6 +76,14 @@ class ClassTable:
         return np.array([self.targets[id_] for id_ in ids.tolist()])
 
 
+def matching_classes(given: Palette, own: Palette) -> GivenPalette:
+    """Returns a palette for LabelConverter with which all classes that the model lacks are filled in."""
+    table = ClassTable.between(given, own)
+    if table.names.keys() <= table.targets.keys():
+        return given
+    return {id_: None if table.targets.get(id_, HOLE) == HOLE else name for id_, name in table.names.items()}
+
+
 def _checked_names(given: Mapping[int, str | None]) -> dict[int, str]:
     """A class without a name is filled in."""
     if not given or not all(isinstance(id_, int | np.integer) and isinstance(given[id_], str | None) for id_ in given):

@@ -54,6 +54,10 @@ class Entry(Section):
         return application_of(self.model_type, has_full_size=bool(self.clips.full_size))
 
     @property
+    def is_test_only(self) -> bool:
+        return bool(getattr(self.source, "test_only", False))
+
+    @property
     def has_maps(self) -> bool:
         """Without any, the model sees the frames themselves."""
         return bool(self.extra_inputs) or any(getattr(self, name).backend for name in MAPS)

@@ -13,6 +13,8 @@ PACKAGE = "pipeline.evaluation"
 MIN_GROUPS = 10
 """Confidence intervals need this many test groups. Fewer say too little about their own spread."""
 
+When = Literal["if asked", "always", "with labels", "with a segmenter", "with a video network", "elsewhere"]
+
 
 @dataclass(frozen=True)
 class Metric:
@@ -28,7 +30,7 @@ class Metric:
     """Explains the score on the web pages. Names in braces are those of `test` in metrics.json."""
     function: str = ""
     """Takes a `Comparison`, and returns the `Scores` of its clip. The mean counts each clip by its length."""
-    when: Literal["if asked", "always", "with labels", "with a video network", "elsewhere"] = "if asked"
+    when: When = "if asked"
     """`if asked`: by `evaluate.metrics` or `--metrics`. `elsewhere`: by edits, or by older releases."""
     pool: str = ""
     """For a score of all clips together. `function` then returns `Samples`, and this one takes all those of a method,
@@ -155,6 +157,15 @@ METRICS = (  # the most important first
         "map_scores:confusions",
         "with labels",
         pool="map_scores:miou",
+    ),
+    Metric(
+        "pixel_accuracy",
+        "pixel accuracy",
+        "higher",
+        "The share of pixels whose label that network predicts. Large classes count most.",
+        "map_scores:confusions",
+        "with a segmenter",
+        pool="map_scores:pixel_accuracy",
     ),
     Metric(
         "video_fid",

@@ -52,6 +52,8 @@ class OwnFiles(Section):
     `'{group}'` is the first folder, `'*/{group}'` the second, and `'{group}_*'` the text before the first `_`."""
     test_groups: list[str] = []  # noqa: RUF012
     """Groups that are never trained on. Their sequences are for testing, also those that you add later."""
+    test_only: bool = False
+    """All sequences are for testing. The dataset trains no model, and scores others with `vid2vid compare --on`."""
     ignore_splits: list[str] = []  # noqa: RUF012
     """Tables and lists in `path` whose split is not used, such as `[folds.csv]`. Their captions are still read."""
 

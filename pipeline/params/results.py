@@ -43,6 +43,9 @@ def checked_metrics(names: list[str]) -> list[str]:
     """Sorts the names, and drops those that are always computed, so that neither changes a key."""
     keys = [name.lower().replace("-", "_") for name in names]
     for key in keys:
+        if key in BY_KEY and BY_KEY[key].when in ("with labels", "with a segmenter"):
+            advice = "set evaluate.segmenter, or use `vid2vid compare --on DATASET --segmenter MODEL`"
+            raise InputError(f"{key} needs the labels of a dataset, and a segmentation model: {advice}")
         if key not in BY_KEY or BY_KEY[key].when not in ("if asked", "always"):
             raise InputError(f"{key} is not a score to ask for: choose from {', '.join(OPTIONAL)}")
     return sorted(set(keys) & set(OPTIONAL))
@@ -58,6 +61,11 @@ class Evaluate(Section):
     """null = no video FID, except by `vid2vid score --fid`."""
     metrics: Annotated[list[str], AfterValidator(checked_metrics)] = Field(default=[])
     """Further scores, such as [ssim, lpips, fvd]: see docs/reference/scores.md."""
+
+    segmenter: str | None = None
+    """The segmentation model that judges how well videos follow their labels: a dataset, a folder, or
+    OWNER/MODEL@COMMIT on the Hugging Face hub. null = that of `segmentation.weights_from`, unless it has made the
+    labels."""
 
     def asked_metrics(self) -> list[Metric]:
         return [BY_KEY[key] for key in self.metrics]

@@ -10,7 +10,7 @@ from typing import Any
 from pipeline import params, paths
 from pipeline.engine import absent_footage, raw_scan, run_log
 from pipeline.engine.checks import duplicates, file_roles, preflight, sequence_checks, split_leaks
-from pipeline.engine.stages import STAGES
+from pipeline.engine.stages import STAGES, has_own_model
 from pipeline.engine.targets import all_up_to
 from pipeline.engine.workers import pool
 from pipeline.errors import InputError, with_unit
@@ -19,13 +19,14 @@ from pipeline.io.images import read_size
 from pipeline.params.clips import MOST_ENLARGED
 from pipeline.params.extra_maps import INPUT
 from pipeline.params.file import GPU_ENTRIES, load
-from pipeline.params.sources import is_sampled
+from pipeline.params.sources import has_stills, is_sampled
 from pipeline.preprocessing.clips import raw_files
 from pipeline.preprocessing.clips.sources import SourceSequence, find_sequences
 from pipeline.preprocessing.clips.sources.dispatch import say_published_count
 from pipeline.project import (
     check_data,
     create,
+    edit_params,
     estimates,
     for_diffusion,
     machine,
@@ -37,6 +38,7 @@ from pipeline.project import (
     typed_entries,
 )
 from pipeline.project.choices import Choices
+from pipeline.project.raw_data import sequence_table
 from pipeline.runtime import log
 from pipeline.runtime.hashing import key_of
 from pipeline.runtime.machine_variables import setting_name
@@ -49,13 +51,15 @@ def repeatable(name: str, command: str) -> Iterator[bool]:
     """Yields whether the same command has added the dataset before, but has not come to its end."""
     marker = Path(f"{outputs.UNFINISHED}new-{key_of({'command': command})[:16]}")
     exists = name in load(paths.PARAMS).datasets()
+    new_tables = [table for table in (paths.sequences(name), paths.palette(name)) if not table.exists()]
     if not exists:
         marker.touch()
     try:
         yield exists and marker.exists()
     except InputError:
         if name not in load(paths.PARAMS).datasets():
-            marker.unlink(missing_ok=True)
+            for file in filter(Path.is_file, (marker, *new_tables)):
+                file.unlink()
         raise
     marker.unlink(missing_ok=True)
 
@@ -99,6 +103,27 @@ def copy_entry(
     log.say(f"{paths.PARAMS} has {name} now.")
     if like in GPU_ENTRIES and not quick:
         _print_training_length(name)
+
+
+def keep_for_testing(name: str, like: str | None) -> None:
+    """Turns a new entry into one of only test clips. Labels that are not given come from the model of `like`."""
+    all_params = load(paths.PARAMS)
+    source, segmentation = all_params.entry(name).source, all_params.entry(name).segmentation
+    if not isinstance(source, params.Frames | params.VideoFiles):
+        raise InputError(f"{name} is added with the fixed split of its source: --test-only needs your own footage")
+    changes: dict[str, Any] = {"source.test_only": True, "clips.max_test_frames": None}
+    if isinstance(source, params.Frames) and params.has_labels(source) and source.labels_cover == "all":
+        changes |= {"segmentation.backend": "given", "segmentation.options": {}} if segmentation.backend else {}
+        changes |= {"segmentation.weights_from": name, "segmentation_model.architecture": None}
+    elif segmentation.weights_from == name and like in all_params.datasets():
+        changes["segmentation.weights_from"] = all_params.entry(like).segmentation.weights_from
+    if source.sequences:
+        sequence_table.remove_limits(name, source.sequences)
+    with edit_params.editing() as content:
+        for setting, value in changes.items():
+            edit_params.put(content, ["datasets", name, *setting.split(".")], value)
+    clips = all_params.entry(name).clips
+    log.say(f"All footage of {name} is for testing, at {clips.width}x{clips.height}.")
 
 
 def add_from_catalog(name: str, path: Path | None, *, quick: bool = False) -> None:
@@ -163,7 +188,9 @@ def from_footage(name: str, path: Path, task: Task, choices: Choices, *, quick: 
         new_from_pairs.run(name, path, quick=quick, **given)
     elif choices.for_diffusion:
         for_diffusion.run(name, path, task=task.name, quick=quick, **given)
-    elif choices.keeps_all or choices.resolution or choices.reference or choices.storage == "video":
+    elif (
+        choices.keeps_all or choices.test_only or choices.resolution or choices.reference or choices.storage == "video"
+    ):
         new_from_footage.run(name, path, task=task.name, quick=quick, **given)
     else:
         new_from_footage.function_for_task(task)(name, path, quick=quick, **given)
@@ -239,9 +266,13 @@ def print_next_steps(name: str, choices: Choices, *, is_copy: bool = False) -> N
         sequence_checks.check_sequences(sequences, name, all_params)
         preflight.check(STAGES["clips"], name, all_params, ["dataset"] if only_dataset else all_up_to("report"))
         log.say(f"Next: {command}")
+        if entry.is_test_only:
+            log.say(f"Then: vid2vid compare MODEL... --on {name}")
+        elif has_stills(entry.source) and has_own_model(entry, name):
+            log.say(f"For only its segmentation model, without a generator: {command} --stage segmentation_model")
         if choices.for_diffusion:
             log.say(f"Then: vid2vid export-dataset {name} FOLDER --for diffusion")
     except InputError as missing:
         log.say(f"Before it can run: {missing}\nThen: {command}")
-    if is_copy and estimates.is_worth_a_trial(entry, 0, all_params.machine):
+    if is_copy and not entry.is_test_only and estimates.is_worth_a_trial(entry, 0, all_params.machine):
         log.say(f"To rehearse the run first, and find faults, time and memory: vid2vid run {name} --trial")

@@ -144,6 +144,8 @@ def split_warnings(
     dataset: str, entry: params.Entry, sequences: list[SourceSequence], files: list[str], *, needs_tests: bool = True
 ) -> list[str]:
     """Returns warnings if there is nothing to train on or to test on, or no labels for the segmentation model."""
+    if entry.is_test_only:
+        return []
     splits = ("training", "testing") if needs_tests else ("training",)
     warnings = list(filter(None, [sequence_checks.missing_split(sequences, dataset, splits)]))
     is_own_model = entry.segmentation.backend == "trained" and entry.segmentation.weights_from == dataset

@@ -56,6 +56,7 @@ class Choices:
     """The limit of the training frames. None = that of the recipe."""
     test_frames: int | None = None
     """The number of test frames. None = that of the recipe."""
+    test_only: bool = False
     groups: GroupChoice = GroupChoice()  # noqa: RUF009  # it is frozen
     generator: GeneratorChoice | None = None
     reference: bool = False

@@ -66,7 +66,8 @@ def add(draft: Draft) -> None:
     if draft.uses_gpus:
         machine.use_gpus(wanted=draft.choices.gpus)
     usable = {name: draft.footage[name] for name in whole_plan.by_sequence}
-    summary.show(draft, usable, plan.by_sequence, plan.left_out)
+    if not draft.choices.test_only:
+        summary.show(draft, usable, plan.by_sequence, plan.left_out)
 
 
 def _with_custom_generator(draft: Draft) -> Draft:

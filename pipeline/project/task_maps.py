@@ -104,7 +104,10 @@ def check_labeller(name: str, task: Task, source: params.Videos | params.Frames,
     theirs = None if pretrained else all_params.entry(name).source
     if isinstance(source, params.Frames) and params.has_labels(source):
         if pretrained or source.labels_cover == "all":
-            raise InputError(f"--weights-from {name}: leave it out, because the frames have label images")
+            raise InputError(
+                f"--weights-from {name}: leave it out, because the frames have label images. "
+                "To judge generated videos with that model, use `vid2vid compare --segmenter` or evaluate.segmenter"
+            )
         if isinstance(theirs, params.Frames) and _classes(theirs) != _classes(source):
             raise InputError(
                 f"--weights-from {name}: "

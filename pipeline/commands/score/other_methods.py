@@ -8,19 +8,22 @@ from dataclasses import dataclass, replace
 from functools import partial
 from math import ceil
 from pathlib import Path
+from typing import Any
 
 from pipeline import params, paths
 from pipeline.commands.score.colour_matrix import with_fitting_matrix
 from pipeline.commands.score.frame_pairing import Pair, Pairing
 from pipeline.commands.score.pairing_check import COMMON_FRAMES, Paired, PairingOptions, checked_pairing, usual_copies
 from pipeline.commands.score.scored_files import ScoredVideo, find_scored_videos, match_names
-from pipeline.errors import InputError, format_names
-from pipeline.evaluation import evaluate
+from pipeline.context import ForClips, one_by_one
+from pipeline.errors import InputError, format_names, with_unit
+from pipeline.evaluation import segmenters
 from pipeline.evaluation.map_scores import true_labels
-from pipeline.evaluation.real_clips import ReadFrame, RealClip, Videos, real_clips
+from pipeline.evaluation.real_clips import ReadFrame, RealClip, TrueLabels, Videos, real_clips
 from pipeline.evaluation.report.comparison import ComparedMethod, scoring_settings
 from pipeline.evaluation.scoring import require_weights, score
 from pipeline.evaluation.streamed_clips import frame_reader
+from pipeline.io import manifest
 from pipeline.io.images.pixels import Picture
 from pipeline.params.clips import has_similar_shape
 from pipeline.params.metrics import REAL
@@ -58,12 +61,49 @@ class PairedClip:
         return lambda t: read(min(max(t - covered.start, 0), len(covered) - 1))
 
 
+OpenedFolders = dict[str, tuple[ComparedMethod, dict[str, PairedClip]]]
+"""The method in each folder, and its video of each clip, by its label."""
+
+
 @dataclass(frozen=True, kw_only=True)
 class CroppedClip(RealClip):
     crop: Callable[[Picture], Picture]
 
     def rgb(self, t: int) -> Picture:
         return self.crop(super().rgb(t))
+
+
+@dataclass(frozen=True)
+class ScoredDataset:
+    """The dataset whose test clips are scored, and the settings of the scores."""
+
+    folder: Path
+    """data/NAME in a project."""
+    p: params.Evaluate
+    segmentation_model: Path
+    """The folder of the model for the mIoU. It may be empty."""
+    scored_with: dict[str, Any]
+    """The result of `scoring_settings`."""
+
+    @classmethod
+    def of(cls, folder: Path, entry: params.Entry | None, segmenter: str | None) -> ScoredDataset:
+        """A fetched dataset has no `entry`. `segmenter` replaces `evaluate.segmenter`."""
+        p = entry.evaluate if entry else params.Evaluate()
+        if name := segmenter or p.segmenter:
+            if not manifest.read(folder / "segmentation"):
+                raise InputError(f"--segmenter {name}: leave it out, because {folder.name} has no labels")
+            model = segmenters.find(segmenters.with_commit(name))
+        else:
+            model = paths.stage(entry.segmentation.weights_from, "segmentation_model") if entry else folder
+        scored_with = scoring_settings(entry) if entry else {}
+        return cls(folder.absolute(), p.model_copy(update={"segmenter": name}), model.absolute(), scored_with)
+
+    def stage(self, name: str) -> Path | None:
+        """Returns the output of a stage, or None if the dataset does not use it."""
+        return self.folder / name if manifest.read(self.folder / name) else None
+
+    def labels(self, clips: list[RealClip]) -> TrueLabels | None:
+        return true_labels(self.stage("segmentation"), self.segmentation_model, clips, self.p.segmenter)
 
 
 def scored_clips(dataset: str, given: int) -> list[RealClip]:
@@ -196,38 +236,68 @@ def covered_part(clip: RealClip, videos: Sequence[PairedClip]) -> RealClip:
     return replace(clip, times=range(first + start, first + stop), given=start)
 
 
-def with_scores(
-    methods: Sequence[ComparedMethod],
+def open_folders(
+    folders: Mapping[str, Path], chosen: Mapping[str, PairingOptions], clips: list[RealClip], *, skips_copies: bool
+) -> tuple[OpenedFolders, list[RealClip]]:
+    """Opens the folder of each method. Also returns the clips, with only the frames that all methods have."""
+    opened = {label: open_folder(label, path, clips, chosen[label]) for label, path in folders.items()}
+    complete = [clip for clip in clips if all(clip.name in videos for _, videos in opened.values())]
+    if not complete:
+        raise InputError(f"{' and '.join(folders)} have no test clip in common: generate the same clips with all")
+    copied = max((method.copies.stop for method, _ in opened.values() if method.copies), default=0)
+    if skips_copies and copied > clips[0].given:
+        notice(f"a method begins with copies of real frames, so all skip {with_unit(copied, 'frame')} of each clip")
+        complete = skip_frames(complete, copied)
+    return opened, [covered_part(clip, [videos[clip.name] for _, videos in opened.values()]) for clip in complete]
+
+
+def score_methods(
+    models: Mapping[str, ComparedMethod],
+    opened: OpenedFolders,
     clips: list[RealClip],
-    *,
-    dataset: str,
-    entry: params.Entry,
+    dataset: ScoredDataset,
     device: str,
-    baselines: bool = False,
-    cropped: Mapping[str, PairedClip] | None = None,
-) -> list[ComparedMethod]:
-    """Scores all methods in one pass, so that the features of the real frames are computed once.
+    *,
+    baselines: Videos | None = None,
+    for_clips: ForClips = one_by_one,
+) -> dict[str, ComparedMethod]:
+    """Scores models and folders, if possible in one pass, so that the features of the real frames are computed once.
 
-    `cropped`: the videos of a method that shows only a part of the real frames. Optical flow and labels do not fit it.
+    Optical flow and labels do not fit a method that shows only a part of the real frames.
     """
-    require_weights(entry.evaluate)
-    folder = partial(paths.stage, dataset)
-    segmentation = folder("segmentation") if entry.segmentation.backend else None
-    labels = None if cropped else true_labels(segmentation, folder("segmentation_model"), clips[0].name)
-    by_key = {str(number): method for number, method in enumerate(methods)}  # a label could be REAL
-    of_report: Videos | None = None
-    if baselines:
-        of_report = evaluate.open_videos(folder("clips"), segmentation, folder("dataset"), folder("synthesize"))
-    if cropped:
-        clips = [_cropped_like(clip, cropped[clip.name]) for clip in clips]
+    require_weights(dataset.p)
 
-    def videos(clip: RealClip) -> Mapping[str, ReadFrame]:
-        made = {key: _skip(method.open_video(clip.name), clip.given) for key, method in by_key.items()}
-        others = {key: video for key, video in of_report(clip).items() if key != "vid2vid"} if of_report else {}
-        return made | others | {REAL: clip.rgb}
+    def with_scores(
+        methods: Mapping[str, ComparedMethod], own: list[RealClip], labels: TrueLabels | None, others: Videos | None
+    ) -> dict[str, ComparedMethod]:
+        keys = {label: str(number) for number, label in enumerate(methods)}  # a label could be REAL
+        videos = partial(_videos, {keys[label]: one.open_video for label, one in methods.items()}, others)
+        scores = score(videos, own, dataset.p, device, labels=labels, for_clips=for_clips)
+        scored = partial(replace, scored_with=dataset.scored_with)
+        return {
+            label: scored(one, key=keys[label], scores=scores | {"test": scores["test"] | _about_test(one)})
+            for label, one in methods.items()
+        }
 
-    scores = score(videos, clips, entry.evaluate, device, labels=labels)
-    return [replace(one, scores=scores, key=key, scored_with=scoring_settings(entry)) for key, one in by_key.items()]
+    whole = {**models, **{label: method for label, (method, _) in opened.items() if not method.is_cropped}}
+    results = with_scores(whole, clips, dataset.labels(clips), baselines) if whole else {}
+    for label in opened.keys() - whole.keys():
+        method, videos = opened[label]
+        results |= with_scores({label: method}, [_cropped_like(one, videos[one.name]) for one in clips], None, None)
+    return results
+
+
+def _about_test(method: ComparedMethod) -> dict[str, Any]:
+    """Only a model has a record of its training, and so a description of its test."""
+    return {name: value for name, value in method.scores.get("test", {}).items() if name in ("footage", "left_out")}
+
+
+def _videos(
+    methods: Mapping[str, Callable[[str], ReadFrame]], baselines: Videos | None, clip: RealClip
+) -> Mapping[str, ReadFrame]:
+    made = {key: _skip(open_video(clip.name), clip.given) for key, open_video in methods.items()}
+    others = {key: video for key, video in baselines(clip).items() if key != "vid2vid"} if baselines else {}
+    return made | others | {REAL: clip.rgb}
 
 
 def _cropped_like(clip: RealClip, video: PairedClip) -> RealClip:

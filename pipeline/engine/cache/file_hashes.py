@@ -15,7 +15,7 @@ from ruamel.yaml import YAML
 from pipeline import params, paths, weights
 from pipeline.engine.cache.keys import FORMULA
 from pipeline.engine.declaration import Stage
-from pipeline.engine.needed_weights import weight_settings
+from pipeline.engine.needed_weights import other_segmenter, weight_settings
 from pipeline.engine.stages import STAGES
 from pipeline.engine.targets import input_folders
 from pipeline.engine.unused_stages import is_unused
@@ -103,6 +103,8 @@ def named_files(entry: params.Entry, section: str) -> Iterator[tuple[str, Path]]
         if isinstance(settings, params.Backend) and settings.own_file:
             yield settings.backend, settings.own_file
             yield from user_code.tracked_imports(settings.own_file).items()
+    if section == "evaluate":
+        yield from ((name, Path(name).expanduser()) for name in other_segmenter(entry).values())
     if section == "train":
         yield from entry.train.own_files().items()
     if section == "source" and (palette := params.palette_file(entry.source)):

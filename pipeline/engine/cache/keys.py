@@ -94,7 +94,8 @@ class StageKeys:
             params.section_name(type(section)): section.model_dump(exclude={"losses"}) | section.key_fields()
             for section in self.sections.values()
         }
-        return dict(pair for name, values in named.items() for pair in needed_weights.weight_settings(name, values))
+        found = dict(pair for name, values in named.items() for pair in needed_weights.weight_settings(name, values))
+        return found | needed_weights.other_segmenter(self.entry) if "evaluate" in named else found
 
     def key_fields(self, inputs: Inputs) -> dict[str, Any]:
         """Returns what a key is a hash of."""

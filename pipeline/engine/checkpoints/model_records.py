@@ -39,6 +39,8 @@ class ModelRecord:
     initial_weights: str | None
     problem: str = ""
     """Why the training must not begin."""
+    segmentation: Path | None = None
+    """The output of that stage."""
 
     @classmethod
     def of_training(cls, keys: StageKeys, inputs: Inputs, upstream: Upstream) -> ModelRecord:
@@ -66,18 +68,22 @@ class ModelRecord:
         }
         own_files = {name: file.read_bytes() for name, file in copied.items() if file.is_file()}
         clips, dataset = upstream.folders["clips"], upstream.folders["dataset"]
-        return cls(values, own_files, clips, dataset, p.generator, p.initial_weights, _name_clash(copies))
+        problem, segmentation = _name_clash(copies), upstream.folders.get("segmentation")
+        return cls(values, own_files, clips, dataset, p.generator, p.initial_weights, problem, segmentation)
 
     def write(self, networks: Path) -> None:
         """Writes the record beside the weights."""
         from pipeline.evaluation.seen_footage import training_files  # pandas takes a second
         from pipeline.io.split_table import read_index
+        from pipeline.preprocessing.segmenter.scores import labeller_keys
 
         clips = read_index(self.dataset, "train")
         frames = int(clips["num_frames"].sum()) if len(clips) else 0  # an edit without a look has no training clips
         counts = {"clips": len(clips), "frames": frames}
         values = self.values | {"dataset": self.values["dataset"] | counts}
         values["training_files"] = training_files(self.clips, self.dataset)
+        if self.segmentation and len(clips):
+            values["segmenter"] = min(labeller_keys(self.segmentation, clips["clip"]), default=None)
         if self.initial_weights:
             values["initial_files"] = provenance.trained_on(path_of(self.initial_weights))
         provenance.write(networks, values)

@@ -2,8 +2,9 @@
 
 from collections.abc import Callable
 from pathlib import Path
+from typing import TYPE_CHECKING
 
-from pipeline import paths
+from pipeline import params, paths
 from pipeline.engine import versions
 from pipeline.engine.cache.records import RunRecord
 from pipeline.engine.dry_run import DryRun, table
@@ -14,7 +15,11 @@ from pipeline.errors import InputError
 from pipeline.io import dvc_lock
 from pipeline.io.store import Store
 from pipeline.params.file import Params, load
+from pipeline.params.model_types import require_ability
 from pipeline.preprocessing.clips import raw_files
+
+if TYPE_CHECKING:
+    from pipeline.preprocessing.dataset.finished import FinishedDataset
 
 RESULTS = ("synthesize", "evaluate")
 
@@ -53,6 +58,19 @@ def require_current(dataset: str, stage: str) -> None:
             f"{folder} is out of date, because {causes}: run `vid2vid run {dataset} --stage {stage}`, or after "
             f"`git checkout`, `dvc checkout`. To get the old version, restore its settings and files{old}"
         )
+
+
+def open_current(dataset: str) -> tuple[FinishedDataset, params.Entry | None]:
+    """Opens a dataset of the project, which must be up to date, or one of `get-dataset`, which has no entry."""
+    from pipeline.preprocessing.dataset.finished import FinishedDataset  # pandas takes a second
+
+    if any((place / paths.ORIGIN).is_file() for place in (paths.DATA / dataset, Path(dataset).expanduser())):
+        return FinishedDataset.open(dataset), None
+    all_params = load(paths.PARAMS)
+    all_params.require(dataset)
+    require_ability(all_params.entry(dataset).model_type, "export_maps", dataset)
+    require_current(dataset, "dataset")
+    return FinishedDataset(paths.DATA / dataset), all_params.entry(dataset)
 
 
 def has_own_results(dataset: str) -> bool:

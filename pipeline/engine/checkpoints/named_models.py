@@ -35,11 +35,11 @@ def load(model: str | Path, device: str = "cpu", *, generator: str | Path | None
             raise InputError(str(error).replace(gpu_checks.use_cpu(), "use the device cpu")) from None
     folder = find_model(model, Path(generator).expanduser() if generator else None)
     if not generator:
-        _require_trained_code(folder)
+        require_trained_code(folder)
     return open_folder(folder, device)
 
 
-def _require_trained_code(folder: ModelFolder) -> None:
+def require_trained_code(folder: ModelFolder) -> None:
     """An edit may be meant for these weights, or for the next training, so the user has to choose the file."""
     if not (folder.entry and folder.generator_file and is_custom(folder.networks)):
         return

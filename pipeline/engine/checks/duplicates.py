@@ -62,9 +62,13 @@ def find(
         distinct = [sequence for sequence in hashed if sequence.name not in originals]
         originals |= rescaled_copies.find(distinct, root, kept=_sequences_with_clips(dataset))
     used = [sequence for sequence in sequences if sequence.name not in originals]
-    if all(sequence.parameters["test_frames"] == "all" for sequence in used):  # the test is then on training footage
+    if not (_has_training(used) or getattr(source, "test_only", False)):  # the test is then on training footage
         return Duplicates([*sequences], {})
     return Duplicates(used, originals)
+
+
+def _has_training(sequences: Sequence[SourceSequence]) -> bool:
+    return any(sequence.parameters["test_frames"] != "all" for sequence in sequences)
 
 
 def _group_equal(

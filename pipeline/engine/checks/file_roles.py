@@ -4,13 +4,14 @@ import re
 import shlex
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
-from itertools import chain
+from fractions import Fraction
+from itertools import chain, combinations
 from pathlib import Path, PurePosixPath
 
 from pipeline import params, paths
 from pipeline.engine import extra_maps
 from pipeline.errors import InputError, format_names
-from pipeline.io import path_forms, patterns, tables, video_tables
+from pipeline.io import path_forms, patterns, tables, video, video_tables
 from pipeline.io.images.files import IMAGES, subfolder
 from pipeline.io.palettes import class_lists
 from pipeline.io.path_forms import without_ending
@@ -37,6 +38,9 @@ PROSE = re.compile(r"readme|licen[cs]e|copying|changelog", re.IGNORECASE)
 SPLIT = re.compile(r"(?<![a-z])(split|fold|subset|partition)s?(?![a-z])", re.IGNORECASE)
 OPENED = 100
 """At most this number of files are searched for the words of a split. There may be one for each frame."""
+COMPARED_NAMES = 3
+SAME_LENGTH = 0.9
+"""Of two videos of one shot, the shorter has at least this share of the duration of the other."""
 
 Source = params.Frames | params.Videos | params.FaceForensics
 Roles = dict[str, list[str]]
@@ -73,9 +77,9 @@ def _show_twins(source: Source, roles: Roles) -> None:
     left_out = roles.get(LEFT_OUT, []) if source.sequences else []  # --quick uses only a few of each group
     footage = [file for file in (*roles.get(FOOTAGE, ()), *left_out) if file.lower().endswith(VIDEOS)]
     unused = [file for file in roles.get(UNUSED, ()) if file.lower().endswith(VIDEOS)]
-    if options := _twin_options(footage):
+    if options := _twin_options(source, footage):
         log.say("warning: these groups of videos have the same names, and all of them are footage now.")
-    elif footage and (options := _twin_options(footage + unused)):
+    elif footage and (options := _twin_options(source, footage + unused)):
         log.say("These groups of videos have the same names, and only one of them is footage.")
     if options:
         log.say("To choose one, run `new` with another --name and one of these lines, or edit source.footage:")
@@ -87,7 +91,7 @@ def warnings(source: params.Source, sequences: Sequence[SourceSequence], files: 
     if not isinstance(source, params.VideoFiles) or not source.footage:
         return
     footage = [sequence.files[0] for sequence in sequences]
-    if source.footage == ALL_FILES and (twins := _twin_options(footage)):
+    if source.footage == ALL_FILES and (twins := _twin_options(source, footage)):
         yield (
             f"warning: {' and '.join(twins)} have the same names, and all are footage: "
             "list the right ones in source.footage, and maps in source.maps"
@@ -155,11 +159,14 @@ def _names(source: Source, footage: list[str]) -> set[str]:
     return {subfolder(folder, source.frames) or "" for folder in {file.rpartition("/")[0] for file in footage}}
 
 
-def _twin_options(videos: Iterable[str]) -> dict[str, str]:
+def _twin_options(source: Source, videos: Iterable[str]) -> dict[str, str]:
     """Finds groups of videos with the same names. Returns the pattern of each, and the options that choose it."""
-    file_of = {without_ending(video): video for video in videos}
+    file_of = {without_ending(file): file for file in videos}
     groups = path_forms.find_parallel_groups(file_of)
     if any(map(WORD.search, groups)):  # train/ and test/ may be numbered alike
+        return {}
+    by_name = ({name: file_of[path] for path, name in group.items()} for group in groups.values())
+    if _are_other_shots(raw_files.root(paths.raw(source.path)), [*by_name]):
         return {}
     example = {kind: file_of[next(iter(group))] for kind, group in groups.items()}
     file_like = {
@@ -171,6 +178,25 @@ def _twin_options(videos: Iterable[str]) -> dict[str, str]:
         chosen = [pattern, *(f"!{other}" for other in matched if other != pattern)]
         options[pattern] = " ".join(f"--footage {shlex.quote(choice)}" for choice in chosen)
     return options
+
+
+def _are_other_shots(root: Path, groups: list[dict[str, str]]) -> bool:
+    """Returns whether the groups are different footage. Takes the file of each name in each group.
+
+    The maps of a video, and its other cameras, are about as long as it is.
+    """
+    names = sorted(set.intersection(*map(set, groups)))[:COMPARED_NAMES] if groups else []
+    with suppress(InputError, OSError):
+        pairs = (pair for name in names for pair in combinations((root / group[name] for group in groups), 2))
+        return bool(names) and not any(_may_show_same_shot(*pair) for pair in pairs)
+    return False
+
+
+def _may_show_same_shot(first: Path, second: Path) -> bool:
+    lengths = [
+        one.num_frames / Fraction(one.frames_per_second) for one in map(video.estimate_properties, (first, second))
+    ]
+    return min(lengths) >= SAME_LENGTH * max(lengths)
 
 
 def _has_classes(file: str, source: params.Frames) -> bool:

@@ -12,10 +12,11 @@ from pipeline import params, paths, weights
 from pipeline.engine.checks import custom_networks, detector_classes, initial_weights
 from pipeline.engine.checks.parallel_training import training_processes, why_not_parallel
 from pipeline.engine.declaration import Stage
-from pipeline.engine.needed_weights import names_of_weights, section_names, weight_settings
+from pipeline.engine.needed_weights import names_of_weights, other_segmenter, section_names, weight_settings
 from pipeline.engine.replacements import replacement_for
 from pipeline.engine.stages import STAGES, TRAININGS, has_own_model
 from pipeline.errors import InputError
+from pipeline.evaluation import segmenters
 from pipeline.io.store import Store
 from pipeline.params import yaml_file
 from pipeline.params.file import Params
@@ -169,6 +170,11 @@ def _check_segmentation_model(dataset: str, all_params: Params, where: str) -> N
     if not has_own_model(all_params.entry(name), name):
         raise InputError(f"{where}.segmentation.weights_from is {name}, which has no segmentation model of its own")
     labelled_by = all_params.entry(name)
+    if labelled_by.is_test_only:
+        raise InputError(
+            f"{where}.segmentation.weights_from is {name}, which has no training clips for a segmentation model: "
+            "name another dataset"
+        )
     if not params.has_labels(labelled_by.source) and labelled_by.segmentation_model.needs_labels:
         raise InputError(
             f"{where}.segmentation.weights_from is {name}, which has no labels to train a model: "
@@ -195,7 +201,20 @@ def missing_for_section(dataset: str, entry: params.Entry, name: str) -> Iterato
         from pipeline.training import own_losses  # it imports torch
 
         own_losses.check_options(section)
+    if isinstance(section, params.Evaluate) and section.segmenter:
+        yield from _segmenter_problems(dataset, entry, section.segmenter)
     yield from _missing_weights(name, section)
+
+
+def _segmenter_problems(dataset: str, entry: params.Entry, segmenter: str) -> Iterator[str]:
+    where = f"datasets.{dataset}.evaluate.segmenter"
+    if not entry.segmentation.backend:
+        yield f"{where}: remove it, because {dataset} has no labels to compare with"
+    elif other_segmenter(entry):
+        try:
+            segmenters.find(segmenter)
+        except InputError as error:
+            yield f"{where}: {error}"
 
 
 def _missing_footage(dataset: str, entry: params.Entry) -> Iterator[str]:

@@ -57,17 +57,17 @@ class ClipSubjobs:
     """The subjobs of all calls so far. `store prune` keeps them, because they are written to `planned`."""
 
     def results(self, title: str, calls: Mapping[str, Callable[[], Any]], pixels: int) -> list[Any]:
-        subjobs = []
-        for clip, call in calls.items():
-            device = getattr(call, "keywords", {}).get("device", "cpu")
-            subjobs.append(_make_subjob(self.job, title, clip, partial(_write_json, call), JSON_FILE, device))
+        subjobs = [
+            _make_subjob(self.job, title, clip, partial(_write_json, call), JSON_FILE, _device(call))
+            for clip, call in calls.items()
+        ]
         files = self._compute(title, subjobs, pixels)
         if "torch" in sys.modules:  # a subjob has set one thread
             determinism.make_reproducible(self.job.device, self.job.threads)
         return [json.loads(file.read_text()) for file in files]
 
     def files(self, title: str, calls: Mapping[str, Callable[[Path], None]], pixels: int) -> list[Path]:
-        subjobs = [_make_subjob(self.job, title, clip, call, OTHER_FILE, "cpu") for clip, call in calls.items()]
+        subjobs = [_make_subjob(self.job, title, clip, call, OTHER_FILE, _device(call)) for clip, call in calls.items()]
         return self._compute(title, subjobs, pixels)
 
     def _compute(self, title: str, subjobs: list[Job], pixels: int) -> list[Path]:
@@ -81,6 +81,10 @@ class ClipSubjobs:
         if failed := [outcome for outcome in outcomes if outcome.state == "failed"]:
             raise InputError("\n".join(f"{outcome.name}: {outcome.problem}" for outcome in failed))
         return [self.job.store.path(subjob.key) / subjob.stage.files[0] for subjob in subjobs]
+
+
+def _device(call: Callable[..., Any]) -> str:
+    return str(getattr(call, "keywords", {}).get("device", "cpu"))
 
 
 def _make_subjob(job: Job, title: str, clip: str, call: Callable[[Path], None], file: str, device: str) -> Job:

@@ -23,7 +23,7 @@ from pipeline.evaluation.report.comparison import describe_chance, with_interval
 from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
 from pipeline.evaluation.report.score_table import TableRow, as_latex, describe_left_out, describe_winner, score_rows
 from pipeline.evaluation.scoring import drop_unsuitable_metrics, score
-from pipeline.evaluation.seen_footage import SplitFacts, fair_test
+from pipeline.evaluation.seen_footage import SplitFacts, TrainingFootage, fair_test
 from pipeline.io import manifest
 from pipeline.io.split_table import read_index
 from pipeline.maps.conditions.maps import Maps
@@ -72,9 +72,10 @@ def run(
     first_seed = {name: folder for name, folder in trained.items() if name.endswith(f"-{settings.seeds[0]}")}
     vid2vid, media = methods / f"vid2vid-{settings.seeds[0]}", context.out / "media"
     all_clips = real_clips(clips, optical_flow, dataset, vid2vid)
-    test, about = fair_test(all_clips, clips, dataset, None, split_facts, context.for_clips)
+    footage = TrainingFootage.of_dataset(clips, dataset, None)
+    test, about = fair_test(all_clips, clips, dataset, footage, split_facts, context.for_clips)
     groups = _group_by_length(test, settings.long_frames)
-    labels = true_labels(maps.folders.get("segmentation"), segmentation_model, test[0].name)
+    labels = true_labels(maps.folders.get("segmentation"), segmentation_model, test, p.segmenter)
     score_clips = partial(score, partial(_videos, trained), labels=labels, for_clips=context.for_clips)
     scores = {
         length: score_clips(group, drop_unsuitable_metrics(p, group), context.device)

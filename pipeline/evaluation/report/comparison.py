@@ -18,7 +18,16 @@ from pipeline.evaluation import bootstrap
 from pipeline.evaluation.real_clips import ReadFrame, RealClip
 from pipeline.evaluation.report import page
 from pipeline.evaluation.report.players import PlayerVideo, real_video_caption, write_videos
-from pipeline.evaluation.report.score_table import WIDTH, TableRow, as_latex, as_lines, describe_left_out, score_rows
+from pipeline.evaluation.report.score_table import (
+    WIDTH,
+    TableRow,
+    as_latex,
+    as_lines,
+    class_rows,
+    describe_left_out,
+    describe_segmenter,
+    score_rows,
+)
 from pipeline.inference.provenance import flat_settings
 from pipeline.io.tables import escape_formula
 from pipeline.io.training_status import MAX_POINTS
@@ -49,6 +58,8 @@ class ComparedMethod:
     note: str = ""
     scored_with: dict[str, Any] = field(default_factory=dict)
     """The result of `scoring_settings`."""
+    labels_hash: str = ""
+    """Of the labels that its videos were generated from. Empty if there are none, or all methods get the same."""
     is_baseline: bool = False
     """The page plays no video of a baseline."""
     is_cropped: bool = False
@@ -63,6 +74,11 @@ class ComparedMethod:
         baseline = replace(self, settings={}, losses=None, is_baseline=True)
         return [replace(baseline, label=label, key=key, note=notes.get(key, "")) for key, label in labels.items()]
 
+    def real_video(self) -> list[ComparedMethod]:
+        """Returns the real video as a column, if a named segmenter has judged it. It shows what that can reach."""
+        real = replace(self, label="real video", key=REAL, note="", settings={}, losses=None, is_baseline=True)
+        return [real] if "segmenter" in self.scores["test"] else []
+
     def clip_frames(self) -> dict[str, int]:
         """Returns the number of scored frames of each clip."""
         return {row["clip"]: row["frames"] for row in self.scores["clips"] if row["method"] == self.key}
@@ -74,6 +90,16 @@ class ComparedMethod:
     def clip_scores(self, groups: Mapping[str, str]) -> pd.DataFrame:
         own = [row for row in self.scores["clips"] if row["method"] == self.key]
         return pd.DataFrame([{"group": groups.get(row["clip"], ""), **row, "method": self.label} for row in own])
+
+
+def given_mark(*, has_reference: bool, given: int) -> tuple[str, str]:
+    """Returns what follows the label of a model that sees real frames, and the note that explains it."""
+    if has_reference:
+        return "(ref.)", "(ref.) marks a model that gets the first real frame of each clip, which is then not scored."
+    if given:
+        note = "(given) marks a model that starts from the first real frames of each clip, which are not scored."
+        return "(given)", note
+    return "", ""
 
 
 def scoring_settings(entry: params.Entry) -> dict[str, Any]:
@@ -93,11 +119,11 @@ def write(
     """
     labels = [method.label for method in methods]
     clip_scores = [method.clip_scores(groups) for method in methods]
-    frames = [(method.clip_frames(), _given(method.scores["test"])) for method in methods]
-    is_fair = bool(groups) and all(own == frames[0] for own in frames)
-    unranked = _unranked(methods) if is_fair else range(len(methods))
-    scores = score_rows([method.scores[method.key] for method in methods], ranked=True, unranked=unranked)
-    paired = clip_scores if is_fair else []
+    is_fair = have_same_frames(methods, groups)
+    unranked = unranked_methods(methods) if is_fair else range(len(methods))
+    columns = [method.scores[method.key] for method in methods]
+    scores = score_rows(columns, ranked=True, unranked=unranked)
+    paired = [table for table, one in zip(clip_scores, methods, strict=True) if is_fair and one.key != REAL]
     settings = _differing([method.settings for method in methods])
     unrounded = [with_intervals(_unrounded(row, methods), paired) for row in scores]
     scores = [with_intervals(row, paired) for row in scores]
@@ -112,8 +138,10 @@ def write(
     values = {
         "name": " and ".join(labels),
         "labels": labels,
+        "num_methods": sum(method.key != REAL for method in methods),
         "rows": rows,
         "notes": ["The best scores are marked."] * is_fair + notes,
+        "classes": class_rows(columns, unranked=unranked),
         "files": FILES,
         "chart": _chart(methods),
         "clips": [_write_videos(clip, [one for one in methods if not one.is_baseline], out) for clip in shown],
@@ -123,11 +151,21 @@ def write(
     return [*as_lines(labels, rows), "", *textwrap.wrap(" ".join(["* marks the best."] * is_fair + notes), WIDTH)]
 
 
-def _unranked(methods: Sequence[ComparedMethod]) -> list[int]:
-    """Returns the methods that are scored on other pixels, on copied frames, or alone on their training footage."""
+def have_same_frames(methods: Sequence[ComparedMethod], groups: Mapping[str, str]) -> bool:
+    frames = [(method.clip_frames(), _given(method.scores["test"])) for method in methods]
+    return bool(groups) and all(own == frames[0] for own in frames)
+
+
+def have_same_labels(methods: Sequence[ComparedMethod]) -> bool:
+    return len({method.labels_hash for method in methods} - {""}) < 2
+
+
+def unranked_methods(methods: Sequence[ComparedMethod]) -> list[int]:
+    """Returns the real video, and methods that are scored on other pixels, on copies, or alone on training footage."""
     seen = [n for n, one in enumerate(methods) if TRAINING_FOOTAGE in one.scores["test"].get("footage", "")]
     flattered = seen if len(seen) < len(methods) else []
-    return [n for n, one in enumerate(methods) if one.is_cropped or one.scored_copies or n in flattered]
+    others = [n for n, one in enumerate(methods) if one.is_cropped or one.scored_copies or one.key == REAL]
+    return sorted({*flattered, *others})
 
 
 def _unrounded(row: TableRow, methods: Sequence[ComparedMethod]) -> TableRow:
@@ -140,7 +178,7 @@ def _unrounded(row: TableRow, methods: Sequence[ComparedMethod]) -> TableRow:
 def with_intervals(row: TableRow, clip_scores: list[pd.DataFrame]) -> TableRow:
     """Adds the interval of each method's difference from the first. `clip_scores`: a table for each method."""
     assert row.metric
-    texts = [""] * len(clip_scores)
+    texts = [""] * len(row.cells)
     for number, other in enumerate(clip_scores[1:], start=1):
         if interval := bootstrap.difference_interval(clip_scores[0], other, row.metric.key):
             low, high = interval
@@ -155,24 +193,27 @@ def _notes(methods: Sequence[ComparedMethod], rows: list[TableRow], test: dict[s
         if method.scored_copies:
             copied = with_unit(method.scored_copies, "copied real frame")
             of_methods.append(f"The scores of {method.label} include {copied} of each clip, so it is not ranked.")
-        if "footage" in (own := method.scores["test"]) and not method.is_baseline:
+        if (own := method.scores["test"]).get("footage") and not method.is_baseline:
             of_methods.append(f"{method.label} is tested on {own['footage']}.")
-    if left_out := describe_left_out(test):
-        of_methods.append(left_out.strip())
+    of_methods += filter(None, [describe_left_out(test).strip(), describe_segmenter(test).strip()])
     conditions = [
         {"the number of skipped first frames": _given(one.scores["test"])} | one.scored_with for one in methods
     ]
     for row in _differing(conditions):
         values = ", ".join(f"{cell} for {method.label}" for cell, method in zip(row.cells, methods, strict=True))
         of_methods.append(f"The methods are not scored alike: {row.name} is {values}.")
+    if not num_groups or not have_same_labels(methods):
+        of_methods.append("To score models alike, add --on DATASET.")
     if not num_groups:
         return ["The test clips or their frames differ, so the scores cannot be compared.", *of_methods]
+    if not have_same_labels(methods):
+        of_methods.insert(-1, "The videos were generated from different labels.")
     size = f"{test['frames']:,} frames in {with_unit(test['clips'], 'clip')} of {with_unit(num_groups, 'group')}"
     notes = [
         f"Scores of {size}"
         + (f", after {with_unit(_given(test), 'given frame')} of each clip." if _given(test) else ".")
     ]
-    notes += describe_chance(methods[0].label, rows, num_groups)
+    notes += describe_chance(methods[0].label, rows, num_groups) if sum(one.key != REAL for one in methods) > 1 else []
     notes += [f"For {row.name}, 1 is best." for row in rows if row.metric and row.metric.better == "near 1"]
     for metric in (row.metric for row in rows if row.metric and f"{row.metric.key}_warning" in test):
         notes.append(f"{metric.label} has only {test[f'{metric.key}_samples']} samples, but needs {metric.enough}.")
@@ -209,7 +250,7 @@ def _write_csv(file: Path, text: str) -> None:
 
 def written_files(out: Path) -> list[str] | None:
     """Returns the files of the comparison in a folder, or None if it has none."""
-    return page.written_files(out, r"\d+ (experiments|methods) side by side", FILES)
+    return page.written_files(out, r"\d+ (experiments|methods) side by side|Scores of ", FILES)
 
 
 def _escape_cell(cell: str) -> object:

@@ -12,12 +12,15 @@ from math import floor, isfinite, log10
 from typing import Any
 
 from pipeline.errors import format_names, with_unit
-from pipeline.params.metrics import METRICS, REAL, UNEDITED, Metric, format_score, method_labels
+from pipeline.params.metrics import BY_KEY, METRICS, REAL, UNEDITED, Metric, format_score, method_labels
 
 WIDTH = 100
 """Of a table in the terminal, in characters."""
 SHORTEST_CELL = 32
 """Cells of this many characters, such as intervals and the labels of methods, are never shortened."""
+OTHER_MAPS, UNKNOWN_FOOTAGE = "(other maps)", "(footage unknown)"
+MARK = re.compile(r" (?=\((?:baseline|ground truth|other maps|footage unknown)\))")
+"""In the terminal, each of these marks of a method gets its own line."""
 MAX_DECIMALS = 7
 """Limits the decimals that one very small value adds to its row."""
 LATEX_COLUMNS = 3
@@ -93,6 +96,7 @@ class ModelScores:
     rows: list[TableRow]
     result: str
     """One sentence that says who wins, and on what footage."""
+    classes: Sequence[TableRow] = ()
 
     @classmethod
     def of(cls, scores: Mapping[str, Any], *, is_custom: bool = False, real: str = "real video") -> ModelScores:
@@ -103,10 +107,11 @@ class ModelScores:
         model, *baselines = (label for method, label in names.items() if method != REAL)
         labels = [model, *(f"{label} (baseline)" for label in baselines), *[f"{real} (ground truth)"] * len(truth)]
         where = f"On {scores['test'].get('footage', 'test footage')} ({with_unit(scores['test']['frames'], 'frame')})"
-        left_out = describe_left_out(scores["test"])
+        left_out = describe_left_out(scores["test"]) + describe_segmenter(scores["test"])
         if UNEDITED in names and scores[UNEDITED].get("psnr") is None:
             return cls(labels, rows, f"{where}, the scores measure only flicker, because the edit has no ground truth.")
-        return cls(labels, rows, f"{where}, {describe_winner(model, baselines, rows)}{left_out}")
+        classes = class_rows([scores[method] for method in names], unranked=truth)
+        return cls(labels, rows, f"{where}, {describe_winner(model, baselines, rows)}{left_out}", classes)
 
 
 def describe_winner(model: str, baselines: Sequence[str], rows: Sequence[TableRow]) -> str:
@@ -133,6 +138,31 @@ def describe_left_out(test: Mapping[str, Any]) -> str:
     return f" Test footage that is not scored: {format_names(names, most=3)}." if names else ""
 
 
+def describe_segmenter(test: Mapping[str, Any]) -> str:
+    """Returns sentences to append to another one, if the user has named the model that computes the mIoU."""
+    if not (segmenter := test.get("segmenter")):
+        return ""
+    labels = {
+        "given": "the ground-truth labels",
+        "predicted": "predicted labels",
+        "own": "labels that it has made itself, which flatters the real video and its own errors",
+    }
+    unknown = format_names(segmenter["unknown_classes"], most=20)
+    ignored = f" It lacks these classes, whose pixels are ignored: {unknown}." if unknown else ""
+    return f" The segmenter {segmenter['name']} compares the videos with {labels[segmenter['labels']]}.{ignored}"
+
+
+def class_rows(columns: Sequence[Mapping[str, Any]], *, unranked: Sequence[int] = ()) -> list[TableRow]:
+    """Returns a row with the IoU of each class. `columns`: the scores of each method."""
+    rows = []
+    for name in dict.fromkeys(name for column in columns for name in column.get("iou", ())):
+        values = [column.get("iou", {}).get(name) for column in columns]
+        rivals = {n: value for n, value in enumerate(values) if value and n not in unranked}
+        cells = ["–" if value is None else f"{value:.3f}" for value in values]
+        rows.append(TableRow(name, cells, _winners(rivals, BY_KEY["miou"]) if rivals else ()))
+    return rows
+
+
 def _winners(by_column: Mapping[int, Any], metric: Metric) -> list[int]:
     values = by_column.values()
     best = {"lower": min(values), "higher": max(values), "near 1": min(values, key=lambda value: abs(value - 1))}
@@ -145,7 +175,7 @@ def as_lines(labels: Sequence[str], rows: Sequence[TableRow]) -> list[str]:
     tabulate cannot divide a table, and a run with nothing to do, which prints the scores, would have to import it.
     """
     unmarked = " " if any(row.best for row in rows) else ""
-    parts = [re.split(r" (?=\((?:baseline|ground truth)\)$)", label) for label in labels]  # a role gets its own line
+    parts = [MARK.split(label) for label in labels]
     table = [["", *(text + unmarked for text in line)] for line in zip_longest(*parts, fillvalue="")]
     for row in rows:
         table.append([row.name, *(cell + ("*" if n in row.best else unmarked) for n, cell in enumerate(row.cells))])

@@ -32,9 +32,10 @@ def run_split(
     `SPLIT.parquet` has the clips to use, and `SPLIT_classes.csv` the share of each class. A third lists the clips that
     are left out. With `p.map_motion`, `map_motion/CLIP.zip` has the motion of each clip's maps.
     """
-    if split == "test" and not manifest.clips(clips, split):  # only scores need any
-        only_columns = pd.DataFrame(included_clips(clips, "train", [])).assign(start=0).head(0)
-        only_columns.to_parquet(context.out / "test.parquet", index=False)
+    if not manifest.clips(clips, split):
+        other = "train" if split == "test" else "test"
+        only_columns = pd.DataFrame(included_clips(clips, other, [])).assign(start=0).head(0)
+        only_columns.to_parquet(context.out / f"{split}.parquet", index=False)
         return
     rows, left_out = _select_frames(included_clips(clips, split, p.exclude), maps, p.min_frames)
     if left_out:

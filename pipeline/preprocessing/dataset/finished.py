@@ -114,7 +114,8 @@ class FinishedDataset:
     def palette(self) -> Palette | None:
         if not self.has("segmentation"):
             return None
-        clip = read_index(self.folder / "dataset", "train")["clip"].iloc[0]  # excluded clips may not be here
+        # Excluded clips may not be here.
+        clip = next(clip for split in SPLITS for clip in read_index(self.folder / "dataset", split)["clip"])
         return Palette(**self.file("segmentation", clip).attributes["palette"])
 
     def _manifest(self, stage: str) -> list[dict[str, Any]]:

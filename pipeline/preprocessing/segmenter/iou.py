@@ -3,7 +3,7 @@
 import numpy as np
 from jaxtyping import Float64, Int64, UInt8
 
-from pipeline.io.palettes import VOID
+from pipeline.io.palettes import VOID, Palette
 
 
 def confusion(
@@ -22,6 +22,12 @@ def iou(counts: Int64[np.ndarray, "n 256"]) -> Float64[np.ndarray, " n"]:
     """Returns the IoU of each label; NaN for labels that are not in the truth."""
     shared, true_pixels, predicted_pixels = np.diagonal(counts), counts.sum(axis=1), counts.sum(axis=0)[: len(counts)]
     return np.where(true_pixels > 0, shared / np.maximum(true_pixels + predicted_pixels - shared, 1), np.nan)
+
+
+def iou_by_class(counts: Int64[np.ndarray, "n 256"], palette: Palette) -> dict[str, float]:
+    """Returns the IoU of each class in the truth, by its name."""
+    names = palette.names()
+    return {names[id_]: round(value, 6) for id_, value in enumerate(iou(counts).tolist()) if not np.isnan(value)}
 
 
 def mean_iou(counts: Int64[np.ndarray, "n 256"]) -> float:

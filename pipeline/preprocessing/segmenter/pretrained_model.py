@@ -1,18 +1,20 @@
-"""Limits a pretrained segmentation model to the classes that occur in a dataset."""
+"""Opens a pretrained segmentation model: whole, or limited to the classes that occur in a dataset."""
 
+import json
 from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path, PurePath
 
 import torch
 
+from pipeline.errors import InputError
 from pipeline.io import palettes
 from pipeline.io.palettes import VOID, Class, Palette, colours
 from pipeline.preprocessing.segmenter.network import Segmenter
 from pipeline.preprocessing.segmenter.patch_model import sample_frame_pairs
 from pipeline.preprocessing.segmenter.pretrained_network import PretrainedNetwork
 from pipeline.runtime.progress import track
-from pipeline.weights import path_of
+from pipeline.weights import hub, path_of
 
 FRAMES = 60
 """The number of frames, evenly spread, in which classes are looked for."""
@@ -35,6 +37,18 @@ def from_frames(name: str, clips: Path, device: str) -> Segmenter:
     network.channels = (share >= SMALLEST).nonzero().flatten().tolist()
     palette = make_palette(PurePath(name.partition("@")[0]).name, [network.names[n] for n in network.channels])
     return Segmenter(network, palette, "transformers", enlarge=1.0)
+
+
+def load_whole(folder: Path, device: str) -> Segmenter:
+    """Returns the pretrained model in a folder, with all its classes."""
+    return Segmenter(PretrainedNetwork(folder).to(device), whole_palette(folder), "transformers", enlarge=1.0)
+
+
+def whole_palette(folder: Path) -> Palette:
+    names = json.loads((folder / hub.SETTINGS[0]).read_bytes()).get("id2label", {})
+    if not 0 < len(names) < VOID:
+        raise InputError(f"{folder} names {len(names)} classes, but a segmenter needs 1 to {VOID - 1}: choose another")
+    return make_palette(folder.name, [names[id_] for id_ in sorted(names, key=int)])
 
 
 def make_palette(model: str, names: Sequence[str]) -> Palette:

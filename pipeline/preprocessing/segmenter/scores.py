@@ -1,12 +1,12 @@
 """Scores the labels that a backend has found against the true ones."""
 
-import math
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
 from pipeline.io import arrays
 from pipeline.io.palettes import Palette
-from pipeline.preprocessing.segmenter.iou import confusion, iou, mean_iou
+from pipeline.preprocessing.segmenter.iou import confusion, iou_by_class, mean_iou
 from pipeline.preprocessing.segmenter.labelled_frames import labelled_frames
 from pipeline.runtime.progress import notice
 
@@ -14,6 +14,20 @@ from pipeline.runtime.progress import notice
 def kept_given(segmentation: Path, clip: str) -> bool:
     """Returns whether the backend has skipped this clip, because of `segmentation.prefer_given`."""
     return arrays.reading(segmentation / clip / "segmentation.zip").attributes.get("backend") == "given"
+
+
+def are_predicted(segmentation: Path, clip: str) -> bool:
+    """Returns whether a network has found the labels. Otherwise, they came with the data."""
+    made_by = arrays.reading(segmentation / clip / "segmentation.zip").attributes
+    backend = made_by.get("parameters", {}).get("p", {}).get("backend", "given")
+    return backend != "given" and not kept_given(segmentation, clip)
+
+
+def labeller_keys(segmentation: Path, clips: Iterable[str]) -> set[str]:
+    """Returns the cache keys of the segmentation models that have predicted the labels of these clips."""
+    files = (segmentation / clip / "segmentation.zip" for clip in clips if are_predicted(segmentation, clip))
+    inputs = (arrays.reading(file).attributes.get("inputs", {}) for file in files)
+    return {key for read in inputs for key in read.get("segmentation_model", {}).values()}
 
 
 def label_scores(clips: Path, segmentation: Path) -> dict[str, Any]:
@@ -33,6 +47,5 @@ def label_scores(clips: Path, segmentation: Path) -> dict[str, Any]:
             )
             return {}
         counts += confusion(palette.learned_labels(frame.label()), labels["label"][frame.t], palette.num_labels)
-    names = palette.names()
-    by_class = {names[id_]: round(value, 6) for id_, value in enumerate(iou(counts).tolist()) if not math.isnan(value)}
+    by_class = iou_by_class(counts, palette)
     return {"miou": round(mean_iou(counts), 6) if by_class else None, "iou": by_class}

@@ -285,7 +285,8 @@ def _video_source(
     videos = footage_files(source, files)
     published = published_splits.splits_of_files(root, source.without_ignored_splits(files), videos)
     rows = [SequenceRow(video, split) for video, split in published.items()]
-    split = sequence_table.choose(name, rows, path, is_chosen=False, few=choices.few_sequences, groups=choices.groups)
+    is_chosen, few = choices.test_only, choices.few_sequences
+    split = sequence_table.choose(name, rows, path, is_chosen=is_chosen, few=few, groups=choices.groups)
     used = [root / row.sequence for row in rows if row.split != "none"]
     may_sample = choices.min_videos_to_sample is not None and len(used) >= choices.min_videos_to_sample
     is_sampled = choices.for_diffusion or (may_sample and footage_sample.is_long(used))

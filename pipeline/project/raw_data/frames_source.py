@@ -66,7 +66,7 @@ def add_splits_and_labels(
             if folder not in sequences
         ]
     _warn_of_interleaved(sequences)
-    is_chosen, few = bool(choices.frames), choices.few_sequences
+    is_chosen, few = bool(choices.frames) or choices.test_only, choices.few_sequences
     split = sequence_table.choose(name, rows, root, is_chosen=is_chosen, few=few, groups=choices.groups)
     source = source.model_copy(update=split)
     if not uses_labels:
@@ -167,7 +167,8 @@ def _with_labels(
     if not any(own.labels for own in used):
         raise InputError(
             f"{source.path}: only sequences that are left out have labels: "
-            "name their folders with --frames and --labels"
+            "name their folders with --frames and --labels. If labelled stills are to label the videos, add two "
+            "datasets: first the stills with --stills, and then the videos with --weights-from STILLS"
         )
     if source.shapes:
         return shape_source.with_shapes(name, source, files, [own.frames for own in used], source.palette or "")

@@ -103,6 +103,15 @@ def apply_limits(
     return _write(name, [*rows.values()])
 
 
+def remove_limits(name: str, table: str) -> None:
+    """Gives the split test to all usable sequences, also those that a limit has left out."""
+    rows = tables.read(Path(table), COLUMNS)
+    for row in rows:
+        if row["split"] != "none" or row["reason"] in (QUICK, OVER_LIMIT, UNSCORED):
+            row |= {"split": "test", "reason": ""}
+    _write(name, rows)
+
+
 def _write(name: str, rows: Sequence[dict[str, Any]]) -> str:
     manifest.write_table(foreign_files.writable(paths.sequences, name), rows, COLUMNS)
     return paths.sequences(name).as_posix()
@@ -151,7 +160,10 @@ def _split_as_published(rows: Sequence[SequenceRow], path: Path, *, is_chosen: b
             f"its folders or lists put frames of every sequence into the split {' or '.join(sorted(names))}, "
             "which is not trained on"
         )
-        raise InputError(f"{path}: {problem}: add sequences for training, or to train on these all the same, {way}")
+        raise InputError(
+            f"{path}: {problem}: add --test-only to score models on them, "
+            f"add sequences for training, or to train on these all the same, {way}"
+        )
     for row in usable:
         if row.published == tested:
             row.split = "test"

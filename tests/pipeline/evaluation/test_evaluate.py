@@ -1,15 +1,20 @@
 import json
 from dataclasses import replace
+from unittest.mock import Mock
 
 import numpy as np
 import psutil
 import pytest
+import torch
+from torchmetrics.functional.classification import multiclass_accuracy, multiclass_jaccard_index
 
 from pipeline.context import StageContext
 from pipeline.errors import InputError
 from pipeline.evaluation import evaluate, map_scores
 from pipeline.evaluation.real_clips import real_clips
-from pipeline.io import arrays
+from pipeline.evaluation.report.score_table import ModelScores
+from pipeline.io import arrays, manifest
+from pipeline.io.palettes import VOID, Class, Palette
 from tests.support import mapped_clips
 from tests.support.mapped_clips import CAR, PALETTE, SKY
 from tests.support.stored_projects import STREETS
@@ -94,11 +99,41 @@ def test_miou_ignores_labels_that_the_segmentation_model_does_not_learn(learned,
     assert evaluated(clips, pairs=1)["vid2vid"]["miou"] == pytest.approx(
         (counted == SKY).mean() / len(np.unique(counted)), abs=1e-6
     )
-    monkeypatch.setattr(map_scores, "_are_predicted", lambda segmentation, clip: True)
+    monkeypatch.setattr(map_scores, "are_predicted", lambda segmentation, clip: True)
     assert "miou" not in evaluated(clips, pairs=1)["vid2vid"]
+
+
+@pytest.mark.parametrize("labeller", [None, "another key", "its key"])
+def test_a_named_segmenter_gives_the_scores_of_torchmetrics(labeller, tmp_path, monkeypatch):
+    """It has other ids, a synonym of car, and a class that the labels lack. Its predictions follow the red channel."""
+    clips = SynthesizedClips(tmp_path)
+    names = [*(name.upper() for name in PALETTE.names().values() if name != "car"), "automobile", "cloud"]
+    as_labels = torch.tensor([*(id_ for id_ in PALETTE.names() if id_ != CAR), CAR, PALETTE.num_labels])
+    own = Palette("own", tuple(Class(n, name, (n, n, n)) for n, name in enumerate(names)), (VOID,))
+    segmenter = Mock(palette=own, predict=lambda rgb: rgb[..., 0] % len(names))
+    monkeypatch.setattr(map_scores.Segmenter, "load", lambda checkpoint, device: segmenter)
+    monkeypatch.setattr(map_scores, "read_palette", lambda checkpoint: own)
+    monkeypatch.setattr(map_scores, "are_predicted", lambda segmentation, clip: bool(labeller))
+    monkeypatch.setattr(map_scores, "labeller_keys", lambda segmentation, clips: {labeller} - {None})
+    manifest.write(clips.folder("segmentation_model"), [{"clip": manifest.WHOLE, "key": "its key"}])
+    (clips.folder("segmentation_model") / "network.safetensors").touch()
+    scores = evaluated(clips, segmenter="judge")
+    tested = ("drive-1", "drive-2")
+    truth = np.stack([map_scores.open_labels(clips.folder("segmentation"), clip)[:] for clip in tested])
+    for method, stage in {"vid2vid": "synthesize", "real": "clips"}.items():
+        predicted = segmenter.predict(np.stack([clips.frames(stage, clip) for clip in tested]))
+        pair = as_labels[torch.tensor(predicted).long()], torch.tensor(truth).long(), PALETTE.num_labels + 1
+        ious = multiclass_jaccard_index(*pair, average=None, ignore_index=VOID).tolist()
+        expected = {name: ious[id_] for id_, name in PALETTE.names().items() if id_ in truth}
+        assert len(expected) > 1 and scores[method]["iou"] == pytest.approx(expected, abs=1e-6)
+        assert scores[method]["miou"] == pytest.approx(np.mean([*expected.values()]), abs=1e-5)
+        accuracy = multiclass_accuracy(*pair, average="micro", ignore_index=VOID).item()
+        assert scores[method]["pixel_accuracy"] == pytest.approx(accuracy, abs=1e-5)
+    said = {None: "ground-truth labels", "another key": "with predicted labels", "its key": "it has made itself"}
+    assert said[labeller] in ModelScores.of(scores).result
 
 
 def test_labels_that_a_network_has_found_are_known(tmp_path):
     """Release 0.1.0 has stored such labels."""
-    assert map_scores._are_predicted(STREETS.folder / "data/small/segmentation", "test-0000_000000")
-    assert not map_scores._are_predicted(SynthesizedClips(tmp_path).folder("segmentation"), "drive-1")
+    assert map_scores.are_predicted(STREETS.folder / "data/small/segmentation", "test-0000_000000")
+    assert not map_scores.are_predicted(SynthesizedClips(tmp_path).folder("segmentation"), "drive-1")

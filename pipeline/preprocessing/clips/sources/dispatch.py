@@ -29,6 +29,8 @@ def find_sequences(source: params.Source, files: list[str]) -> list[SourceSequen
     if isinstance(source, params.VideoFiles | params.Frames):  # other sources have folders with a fixed meaning
         sequences = _make_names_unique(_drop_linked_copies(sequences, folders.root(paths.raw(source.path))))
         sequences = [_with_frame_range(sequence, source) for sequence in sequences]
+        if source.test_only:
+            sequences = [replace(one, parameters=one.parameters | {"test_frames": "all"}) for one in sequences]
     return _within_limits(sequences, source) if isinstance(source, SequenceLimits) else sequences
 
 

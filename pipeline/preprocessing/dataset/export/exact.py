@@ -22,7 +22,7 @@ SHORT_CLIP = 10
 """The default training needs clips of this many frames."""
 
 
-def write(export: Export, entry: params.Entry, *, videos: bool) -> list[str]:
+def write(export: Export, train: params.Train, *, videos: bool) -> list[str]:
     out, folder, first = export.out, export.folder, export.clips[0]
     files = export.map_clips(partial(_write_videos if videos else _write_images, out))
     has_captions = any(clip.row["caption"] for clip in export.clips)
@@ -32,15 +32,14 @@ def write(export: Export, entry: params.Entry, *, videos: bool) -> list[str]:
     if palette := first.maps.kind.palette:
         palettes.save(palette, out / PALETTE)
     if not videos:
-        YAML().dump(_settings_to_read_back(entry, first), out / paired.SETTINGS)
+        YAML().dump(_settings_to_read_back(train, first), out / paired.SETTINGS)
     read_back = (
         ""
         if videos or first.row["split"] == "test"
         else f" To read it back: vid2vid new {folder} --like paired --name NAME"
     )
     return [
-        f"{export.summary()}: {', '.join(files[0])}. {folder / TABLE} lists them.",
-        "Optical flow is not exported." + read_back,
+        f"{export.summary()}: {', '.join(files[0])}. {folder / TABLE} lists them.{read_back}",
         *(export.caption_notes() if has_captions or videos else ()),
     ]
 
@@ -69,7 +68,7 @@ def _write_videos(out: Path, clip: ExportClip) -> dict[str, str]:
     return files
 
 
-def _settings_to_read_back(entry: params.Entry, clip: ExportClip) -> dict[str, dict[str, Any]]:
+def _settings_to_read_back(train: params.Train, clip: ExportClip) -> dict[str, dict[str, Any]]:
     """Returns what the entry `paired` of the catalog must change to read the images back.
 
     Edges are found again in the frames.
@@ -108,5 +107,5 @@ def _settings_to_read_back(entry: params.Entry, clip: ExportClip) -> dict[str, d
     if _has_only_people(clip) and "pose" in files:
         settings["pose"] |= {"backend": "given", "options": {}}
     if first["num_frames"] < SHORT_CLIP:
-        settings["train"] = {"window_frames": min(entry.train.window_frames, 4), "video_discriminator": {"strides": []}}
+        settings["train"] = {"window_frames": min(train.window_frames, 4), "video_discriminator": {"strides": []}}
     return settings
