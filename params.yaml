@@ -187,6 +187,7 @@ train:
   vgg_imagenet_norm: false
   initial_weights: null
   initial_channels: by_name   # by_position | by_name
+  new_clip_weight: 1
   earlier_phases:
     - {steps: 1000, learning_rate: 0.002, window_frames: 1, sequence_frames: 1, batch_size: 2, discriminators: false}
   step_share: 1.0

@@ -21,6 +21,7 @@ from prefect.runtime import flow_run
 from prefect.states import Cancelled, Completed, Failed
 
 from flows import artifacts, driver, recomputing, run_queue, stage_locks, tasks
+from flows import fine_tune as fine_tuning
 from flows.logged_run import DRY_RUN, PAUSED, SUPERSEDED, TRIAL, logged
 from flows.reporter import Reporter
 from flows.scheduler import Scheduler
@@ -77,8 +78,13 @@ def train(
     dry: bool = False,
     recompute: str | None = None,
     quick: bool = False,
+    fine_tune: bool = False,
 ) -> State[Any]:
-    """Runs all stages up to the trained networks."""
+    """Runs all stages up to the trained networks.
+
+    Args:
+        fine_tune: Continue a model that is out of date, in a quarter of the steps. It changes params.yaml.
+    """
     return run_up_to(["train", "train_image_generator"], **locals())
 
 
@@ -92,11 +98,13 @@ def evaluate(
     dry: bool = False,
     recompute: str | None = None,
     quick: bool = False,
+    fine_tune: bool = False,
 ) -> State[Any]:
     """Runs the stages that the report needs. The quality page is not among them.
 
     Args:
         allow_training: With false, a model that is out of date is an error.
+        fine_tune: Continue a model that is out of date, in a quarter of the steps. It changes params.yaml.
     """
     return run_up_to(["report"], **locals())
 
@@ -150,13 +158,15 @@ def _run(
     recompute: str | None,
     quick: bool,
     allow_training: bool = True,
+    fine_tune: bool = False,
 ) -> State[Any]:
     dataset = targets[0].dataset
+    if fine_tune:
+        fine_tuning.check_options(recompute=recompute, trial=trial, allow_training=allow_training)
     if dry:  # it changes nothing, so it does not wait
         driver.check_options(dataset, path, recompute, dry=True, trial=trial, sync=sync, quick=quick)
-        count = driver.show_dry_run(
-            targets, recomputing.with_request(recompute, targets), allow_training=allow_training
-        )
+        requested = fine_tuning.with_request(targets) if fine_tune else recomputing.with_request(recompute, targets)
+        count = driver.show_dry_run(targets, requested, allow_training=allow_training, suggests=not fine_tune)
         return Completed(name=DRY_RUN, message=f"{with_unit(count, 'stage')} would run")
     with run_queue.taking_turn(dataset, f"{flow_run.flow_name}/{dataset}", str(flow_run.id), reporter.show_waiting):
         driver.check_options(dataset, path, recompute, dry=False, trial=trial, sync=sync, quick=quick)
@@ -168,7 +178,11 @@ def _run(
             scheduled = flow_run.scheduled_start_time  # the same in all attempts, so that a retry resumes the stages
             if _is_first_attempt() or not recomputing.is_saved(recompute, dataset, scheduled):
                 recomputing.save_request(recompute, targets, allow_training=allow_training, time=scheduled)
-        return (_run_synced if sync else _run_stages)(targets, reporter, [], allow_training=allow_training)
+        if sync:
+            return _run_synced(targets, reporter, [], allow_training=allow_training, fine_tune=fine_tune)
+        if fine_tune:
+            fine_tuning.save_request(targets)
+        return _run_stages(targets, reporter, [], allow_training=allow_training)
 
 
 def _is_first_attempt() -> bool:
@@ -177,7 +191,9 @@ def _is_first_attempt() -> bool:
     return not (context and context.flow_run and context.flow_run.total_run_time)
 
 
-def _run_synced(targets: list[Target], reporter: Reporter, last: list[Any], *, allow_training: bool) -> State[Any]:
+def _run_synced(
+    targets: list[Target], reporter: Reporter, last: list[Any], *, allow_training: bool, fine_tune: bool
+) -> State[Any]:
     from flows.sync.synced_run import synced  # it imports DVC
 
     def transfer(name: str, work: Callable[[], None]) -> None:
@@ -186,7 +202,7 @@ def _run_synced(targets: list[Target], reporter: Reporter, last: list[Any], *, a
         last[:] = [tasks.named(target)(target, work_with_state, wait_for=last, return_state=True)]
         outcome.result() if outcome.done() else work()  # Prefect has not started the task
 
-    with synced(targets, transfer) as run:
+    with synced(targets, transfer, fine_tune=fine_tune) as run:
         state = _run_stages(targets, reporter, last, allow_training=allow_training)
         run.result = "succeeded" if state.is_completed() else "failed"
     if state.is_failed():

@@ -29,7 +29,7 @@ from pipeline.io.store import Store
 from pipeline.params.file import GPU_ENTRIES, Params, load
 from pipeline.preprocessing import backends
 from pipeline.preprocessing.clips import raw_files
-from pipeline.project import add_dataset, demos, machine, new_dataset, stage_files, typed_entries
+from pipeline.project import add_dataset, demos, fine_tuning, machine, new_dataset, stage_files, typed_entries
 from pipeline.project.create import create_if_missing
 from pipeline.runtime import allocator, log, progress
 
@@ -198,6 +198,7 @@ def prepare(targets: list[Target], *, allow_training: bool = True) -> PreparedRu
                 preflight.require(["clips"], step.target.dataset, all_params)
         if not allow_training:
             require_trained(steps)
+        _suggest_fine_tuning(steps)
     for step in steps:
         if step.record:  # results from `dvc pull` have none yet
             step.record.save(STAGES[step.target.stage], step.target.dataset, Store(paths.store()))
@@ -214,6 +215,13 @@ def require_trained(steps: list[StageForecast]) -> None:
                 f"{step.target} needs training, but this run may not train: {'; '.join(dict.fromkeys(why))}. "
                 "Train it first, or pull its model"
             )
+
+
+def _suggest_fine_tuning(steps: list[StageForecast]) -> None:
+    by_target = {step.target: step for step in steps}
+    for step in (step for step in steps if step.target.stage == "train"):
+        if text := fine_tuning.suggestion(step, by_target[Target("clips", step.target.dataset)]):
+            log.say(text)
 
 
 def _never_run(targets: list[Target], all_params: Params) -> list[Stage]:
@@ -281,10 +289,12 @@ def forecast(target: Target) -> StageForecast:
         return StageForecast(target, rows=None, is_outdated=True, problem=str(error))
 
 
-def show_dry_run(targets: list[Target], all_params: Params, *, allow_training: bool) -> int:
+def show_dry_run(targets: list[Target], all_params: Params, *, allow_training: bool, suggests: bool = True) -> int:
     """Prints the steps, and returns how many would run. Raises InputError if the run would be refused."""
     steps = dry_run(targets, all_params, count_clips=True)
     table.show(steps, targets[0], all_params)
+    if suggests:
+        _suggest_fine_tuning(steps)
     for dataset in sorted({step.target.dataset for step in steps}):
         foreign_files.require_none(dataset, dry=True)
     require_runnable(steps, all_params, allow_training=allow_training)

@@ -152,6 +152,16 @@ class Recorder:
         self._repo.scm_context.files_to_track.discard(str(copy))
         self._repo.scm_context.track_file(os.path.relpath(file))  # for DVC's setting core.autostage
 
+    def add(self, folder: Path) -> None:
+        """Does what `dvc add` does."""
+        with self._locked():
+            self._repo.add(str(folder))
+
+    def remove(self, folder: Path) -> None:
+        """Deletes a folder of `add`, with its .dvc file. It stays in DVC's cache."""
+        with self._locked():
+            self._repo.remove(str(folder.with_suffix(".dvc")), outs=True)
+
     def restore(self, target: Target) -> None:
         """Takes the missing outputs of a stage from DVC's cache, while `dvc repro` has their locks."""
         with _as_input_errors():

@@ -4,6 +4,7 @@ import logging
 from pathlib import Path
 
 from flows import driver, environment, recomputing, run_queue, stage_locks
+from flows import fine_tune as fine_tuning
 from flows.logged_run import SUPERSEDED, RunEnding, logged
 from flows.scheduler import Scheduler
 from pipeline import paths
@@ -28,6 +29,7 @@ def run(
     allow_training: bool = True,
     device: str | None = None,
     quick: bool = False,
+    fine_tune: bool = False,
 ) -> int:
     """Runs a stage after all stages that it depends on, if they are out of date. Returns the exit status.
 
@@ -39,9 +41,12 @@ def run(
     stages = [stage] if stage else all_up_to("report")
     targets = [Target(name, dataset) for name in stages]
     driver.check_options(dataset, path, recompute, dry=dry, trial=trial, sync=sync, quick=quick)
+    if fine_tune:
+        fine_tuning.check_options(recompute=recompute, trial=trial, allow_training=allow_training)
     if dry:
         with using_device(device):
-            driver.show_dry_run(targets, recomputing.with_request(recompute, targets), allow_training=allow_training)
+            requested = fine_tuning.with_request(targets) if fine_tune else recomputing.with_request(recompute, targets)
+            driver.show_dry_run(targets, requested, allow_training=allow_training, suggests=not fine_tune)
         return 0
     if trial:
         from pipeline.engine.trial import command  # a run with nothing to do must not wait for its imports
@@ -58,18 +63,20 @@ def run(
                 options = (f" --stage {stage}" if stage else "") + (f" --device {device}" if device else "")
                 to_continue = f"`vid2vid run {dataset}{options}`, without --recompute"
             if sync:
-                status = _run_synced(targets, ending, allow_training=allow_training)
+                status = _run_synced(targets, ending, allow_training=allow_training, fine_tune=fine_tune)
             else:
+                if fine_tune:
+                    fine_tuning.save_request(targets)
                 status = _run_up_to(targets, to_continue, allow_training=allow_training)
         if status:
             ending.result = "Failed"
     return status
 
 
-def _run_synced(targets: list[Target], ending: RunEnding, *, allow_training: bool) -> int:
+def _run_synced(targets: list[Target], ending: RunEnding, *, allow_training: bool, fine_tune: bool) -> int:
     from flows.sync.synced_run import synced  # it imports DVC
 
-    with synced(targets) as synced_run:
+    with synced(targets, fine_tune=fine_tune) as synced_run:
         status = _run_up_to(targets, SAME_COMMAND, allow_training=allow_training)
         synced_run.result = "failed" if status else "succeeded"
     if synced_run.is_superseded:

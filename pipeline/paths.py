@@ -7,6 +7,7 @@ data/<dataset>.clips.csv              clips with their splits (in git)
 data/<dataset>.labels/                pictures that somebody has labelled with `vid2vid label` (in git)
 data/<dataset>.palette.yaml           the classes of a labelling tool (in git)
 data/<dataset>.sequences.csv          sequences with their splits, from `vid2vid new` (in git)
+data/<dataset>.starts/<hash>/         the model that `run --fine-tune` continues (in DVC)
 data/<dataset>.keys/                  frames that somebody has edited (in git)
 data/<dataset>.things/<name>/         masks of a thing (in git)
 data/<dataset>/<stage>/manifest.csv   results of a stage, with their keys in the store
@@ -130,6 +131,11 @@ def plotted_preview(dataset: str) -> Path:
 def own_labels(dataset: str) -> Path:
     """Returns the folder of pictures that somebody has labelled, as `images/`, `labels/` and `palette.yaml`."""
     return DATA / f"{dataset}.labels"
+
+
+def starts(dataset: str) -> Path:
+    """Returns the folder for the copies of the models that fine-tuning starts from."""
+    return DATA / f"{dataset}.starts"
 
 
 def palette(dataset: str) -> Path:

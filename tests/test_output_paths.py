@@ -40,6 +40,7 @@ WRITERS = {
 ONLY_READ = {
     "new": "path edited remove cut_out blur frames labels generator ignore_splits",
     "run": "path",
+    "compare": "generator",
     "synthesize": "video maps image_generator first_frames generator reference",
     "predict": "seen",
     "import": "folder",

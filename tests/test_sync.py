@@ -17,8 +17,10 @@ import pytest
 
 from flows import driver, environment, stage_locks
 from flows.sync import git, synced_run, transfer, unattended
+from pipeline import paths
 from pipeline.__main__ import main
 from pipeline.io import dvc_lock, video
+from pipeline.params.file import load
 from tests.conftest import AT_START, IN_PROCESS, REPOSITORY, change_params
 from tests.support.streets import frame
 from tests.support.teams import TINY, sh
@@ -103,6 +105,31 @@ def test_a_new_video_becomes_a_report_although_the_branch_moves(lab, capsys):
     record = json.loads((laptop / "data/m/train/networks/made_by.json").read_text())
     assert (record["machine"]["device"], record["dataset"]["videos"]) == ("cuda", 2)
     assert not list((lab / "remote").rglob(dvc_lock.file_md5(lab / "bucket/1.mp4")[2:]))
+
+
+def test_each_clone_continues_the_model_of_the_last_one(lab, capsys):
+    footage, gpu, laptop = (lab / name for name in ("footage", "gpu", "laptop"))
+    fine_tune, networks = "--stage train --fine-tune", Path("data/m/train/networks")
+    with pytest.raises(SystemExit, match="m has no model here to continue: train one with `vid2vid run m`"):
+        sync(gpu, fine_tune)
+    sync(gpu, "--stage train")
+    weights = (gpu / networks / "generator.safetensors").read_bytes()
+    add_video(lab, 1)
+    sync(footage, PREPROCESS)
+    with mock.patch.object(driver, "prepare", side_effect=KeyboardInterrupt), pytest.raises(SystemExit):
+        sync(gpu, fine_tune)
+    assert sh(gpu, "git status --short") == "" and "Fine-tune m" in sh(lab / "origin.git", "git log -1")
+
+    sync(laptop, fine_tune)  # it has neither the footage nor the start
+    with chdir(laptop):
+        p = load(paths.PARAMS).entry("m").train
+    assert p.step_share == 0.25 and (laptop / p.initial_weights / "generator.safetensors").read_bytes() == weights
+    record = json.loads((laptop / networks / "made_by.json").read_text())
+    assert [ancestor["name"] for ancestor in record["ancestors"]] == [p.initial_weights]
+    assert (len(record["initial_files"]), len(record["training_files"])) == (1, 2)
+    end = upstream(lab)
+    sync(laptop, fine_tune)
+    assert upstream(lab) == end and sh(laptop, "git status --short") == ""
 
 
 def test_a_failed_push_is_finished_and_other_settings_leave_a_results_branch(lab, capsys):

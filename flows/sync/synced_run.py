@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Literal
 
 from flows import driver, stage_locks
+from flows.fine_tune import save_request
 from flows.last_run import LOCK_FILES
 from flows.scheduler import Scheduler
 from flows.sync import git, transfer
@@ -42,7 +43,10 @@ PUSH_ATTEMPTS = 3
 
 @contextmanager
 def synced(
-    targets: list[Target], call: Callable[[str, Callable[[], None]], None] = lambda _name, work: work()
+    targets: list[Target],
+    call: Callable[[str, Callable[[], None]], None] = lambda _name, work: work(),
+    *,
+    fine_tune: bool = False,
 ) -> Iterator[SyncedRun]:
     """Pulls, or resumes an unfinished run. The block runs the stages and sets `result`. A success is pushed.
 
@@ -54,7 +58,7 @@ def synced(
             f"{paths.PARAMS} is not in this folder ({Path.cwd()}): start a synced run in a clone of your project"
         )
     with stage_locks.taking_turn("sync", "another synced run in this clone"):
-        run = SyncedRun(targets)
+        run = SyncedRun(targets, fine_tune=fine_tune)
         call("pull", run.begin)
         try:
             yield run
@@ -75,8 +79,8 @@ class SyncedRun:
     is_superseded = False
     """Whether the branch lacks the results: it is protected, or has received new data or settings during the run."""
 
-    def __init__(self, targets: list[Target]) -> None:
-        self._targets = targets
+    def __init__(self, targets: list[Target], *, fine_tune: bool = False) -> None:
+        self._targets, self._fine_tunes = targets, fine_tune
         self._branch = git.Branch.current()
         self._name = f"{targets[0]} on the branch {self._branch.name}"
         self._settings: list[params.Entry] = []
@@ -97,6 +101,8 @@ class SyncedRun:
                 UNFINISHED.unlink()
             with stage_locks.using_workspace(alone=True):
                 self._pull()
+                if self._fine_tunes:
+                    self._push_start()
             self._mark_unfinished()
         self._settings = [*self._entries().values()]
         log.say(f"Running on commit {git.head()[:8]} of {self._branch.name}")
@@ -158,7 +164,24 @@ class SyncedRun:
                 transfer.require_current_footage(name, entry)
         for dataset in sorted({stage.dataset for stage in stages}):
             foreign_files.require_none(dataset)
-        transfer.pull(stages)
+        transfer.pull(stages, load(paths.PARAMS))
+
+    def _push_start(self) -> None:
+        """Commits the start of a fine-tuning and its settings. The run then has committed settings, as any other."""
+        dataset = self._targets[0].dataset
+        git.require_committable([str(paths.starts(dataset) / "start.dvc")])
+        if not save_request(self._targets, transfer.push_file):
+            return
+        files = git.changed([paths.PARAMS, *map(paths.starts(dataset).joinpath, ("*.dvc", ".gitignore"))])
+        commit = git.commit_files(files, f"Fine-tune {dataset}")
+        try:
+            if self._push_to_upstream(commit) != "pushed":
+                advice = "run again, or if it is protected, on another branch"
+                raise InputError(f"{self._branch.upstream} has not accepted the settings of the fine-tuning: {advice}")
+        except BaseException:
+            git.restore(files)
+            raise
+        git.advance_to(commit, files)
 
     def _push(self) -> str:
         if git.Branch.current() != self._branch or [*self._entries().values()] != self._settings:

@@ -42,11 +42,11 @@ def _require_remote() -> None:
         raise InputError(f"the DVC remote {folder} is missing: mount its drive, or create the folder if it is new")
 
 
-def pull(stages: list[Target]) -> None:
+def pull(stages: list[Target], all_params: Params) -> None:
     """Pulls the stages that have run before. DVC stops at a changed output that is not in its cache."""
     locked = _locked_stages()
     advice = "check that the DVC remote has all outputs, and move away any that have changed here"
-    _dvc("pull", [_address(stage) for stage in stages if stage in locked], advice)
+    _dvc("pull", [*(_address(stage) for stage in stages if stage in locked), *_starts(stages, all_params)], advice)
 
 
 def push(stages: list[Target], all_params: Params) -> None:
@@ -64,7 +64,17 @@ def push(stages: list[Target], all_params: Params) -> None:
             if stage.dataset in datasets and any(map(repo.cache.local.exists, hashes)):
                 needed.add(stage)
     addresses = sorted(_address(stage) for stage in needed if stage.dataset in all_params.datasets())
-    _dvc("push", addresses, "check the DVC remote")
+    _dvc("push", [*addresses, *_starts(stages, all_params)], "check the DVC remote")
+
+
+def push_file(file: Path) -> None:
+    _dvc("push", [str(file)], "check the DVC remote")
+
+
+def _starts(stages: list[Target], all_params: Params) -> list[str]:
+    """Returns the .dvc files of the initial weights."""
+    starts = (all_params.entry(dataset).train.initial_weights for stage, dataset in stages if stage == "train")
+    return [str(file) for start in starts if start and (file := dvc_lock.tracking_file(Path(start)))]
 
 
 def has_results_of(commit: str) -> bool:
@@ -77,9 +87,7 @@ def has_results_of(commit: str) -> bool:
 def footage_file(entry: params.Entry) -> Path | None:
     """Returns the .dvc file of the footage, or of a folder that holds it."""
     path = params.raw_path(entry.source)
-    if not path or path.is_absolute() or ".." in path.parts:
-        return None
-    return next(filter(Path.is_file, (Path(f"{folder}.dvc") for folder in (path, *path.parents[:-1]))), None)
+    return dvc_lock.tracking_file(path) if path else None
 
 
 def is_imported(file: Path) -> bool:

@@ -54,6 +54,11 @@ def _add_run(commands: Commands) -> None:
     )
     run.add_argument("--recompute", metavar="STAGE", help="recompute this stage and the later ones; it deletes nothing")
     run.add_argument(
+        "--fine-tune",
+        action="store_true",
+        help="if the model is out of date, continue it in a quarter of the steps, instead of training a new one",
+    )
+    run.add_argument(
         "--sync", action="store_true", help="pull with git and DVC before the run; commit and push its results"
     )
     run.add_argument(

@@ -124,9 +124,10 @@ def true_labels(
         is_labeller = _model_key(segmentation_model) in labeller_keys(segmentation, names)
     else:
         is_labeller = is_predicted and palette.name == PurePath(name.partition("@")[0]).name
+    made_by = "predicted" if is_predicted else "given"
     description = {
         "name": PurePath(name).name if PurePath(name).is_absolute() else name,
-        "labels": "own" if is_labeller else "predicted" if is_predicted else "given",
+        "labels": "own" if is_labeller else made_by,
         "unknown_classes": [palette.names()[id_] for id_ in palette.learned if id_ not in known],
     }
     return TrueLabels(segmentation, network, {"segmenter": description})

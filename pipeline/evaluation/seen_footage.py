@@ -3,7 +3,6 @@
 from base64 import b64decode, b64encode
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
-from fractions import Fraction
 from functools import partial
 from math import prod
 from pathlib import Path
@@ -17,7 +16,7 @@ from pipeline.context import ForClips
 from pipeline.evaluation import lookalikes
 from pipeline.evaluation.real_clips import RealClip
 from pipeline.inference import provenance
-from pipeline.inference.provenance import Spans
+from pipeline.inference.provenance import Spans, clip_spans, overlap, raw_hashes
 from pipeline.io import arrays, manifest
 from pipeline.io.images.pixels import resized
 from pipeline.io.split_table import read_index
@@ -26,9 +25,6 @@ from pipeline.preprocessing.clips.filters import standing_still
 
 SIDE = 24
 """Of a grey thumbnail, in pixels."""
-HASH_DIGITS = 16
-SHARED_IMAGES = 5
-"""A copy shares at least this many image files. Unrelated videos may share a black frame."""
 
 FINDING_COPIES = "finding copies"
 """The title of the subjobs that read training clips."""
@@ -41,7 +37,7 @@ def training_files(clips: Path, dataset: Path) -> Spans:
     """Returns the parts of the raw files that the training clips show."""
     names = read_index(dataset, "train").get("clip", ())
     files = (clips / name / "frames.zip" for name in names)  # an edit may store no frames
-    return provenance.join_spans(_spans(arrays.reading(file).attributes) for file in files if file.is_file())
+    return provenance.join_spans(clip_spans(arrays.reading(file).attributes) for file in files if file.is_file())
 
 
 @dataclass(frozen=True)
@@ -87,9 +83,9 @@ def fair_test(
     for clip in test:
         attributes = clip.frames.attributes
         for what, spans in training.files.items():
-            if _overlap(_spans(attributes), spans):
+            if overlap(clip_spans(attributes), spans):
                 seen[clip.name] = f"is from {what}"
-            if _overlap(dict.fromkeys(_hashes(attributes), (0, np.inf)), spans):
+            if overlap(dict.fromkeys(raw_hashes(attributes), (0, np.inf)), spans):
                 familiar.add(rows[clip.name]["sequence"])
     familiar |= {rows[name]["sequence"] for name in seen}
     own = training.sequences
@@ -123,28 +119,6 @@ def _reasons(clips: Path, dataset: Path, unusable: list[str], test_clips: Iterab
     reasons = {row["clip"]: row["reason"] for row in rows if not row["reason"].endswith(manifest.TRANSITION)}
     excluded = sorted(set(test_clips) - set(read_index(dataset, "test")["clip"]))
     return reasons | dict.fromkeys(excluded, "is in dataset.exclude, or shows nobody for too long")
-
-
-def _hashes(attributes: Mapping[str, Any]) -> list[str]:
-    """Returns the hashes of the raw files of a clip's sequence. Rendered footage has none."""
-    return [sha256[:HASH_DIGITS] for sha256 in attributes.get("inputs", {}).get("files", ())]
-
-
-def _spans(attributes: Mapping[str, Any]) -> Spans:
-    """Returns the parts of the raw files that a clip shows."""
-    if not (hashes := _hashes(attributes)):
-        return {}
-    start, stop = attributes["first_frame"], attributes["first_frame"] + attributes["num_frames"]
-    if len(hashes) > 1:
-        return dict.fromkeys(hashes[start:stop], (0, 1))
-    rate = Fraction(attributes["frames_per_second"])
-    return {hashes[0]: (round(float(start / rate), 3), round(float(stop / rate), 3))}
-
-
-def _overlap(spans: Spans, known: Spans) -> bool:
-    pairs = ((spans[file], known[file]) for file in spans if file in known)
-    shared = sum(own[0] < other[1] and other[0] < own[1] for own, other in pairs)
-    return shared >= max(1, min(len(spans), SHARED_IMAGES))
 
 
 def _copies(test: list[RealClip], training: Mapping[Path, range], for_clips: ForClips) -> dict[str, str]:

@@ -1,4 +1,4 @@
-"""Gives the input channels of a fine-tuned generator the weights of the classes and maps with the same names."""
+"""Gives the input channels of a fine-tuned generator the weights of the same classes and maps."""
 
 from collections.abc import Sequence
 
@@ -8,7 +8,8 @@ from jaxtyping import Float
 from torch import Tensor
 
 from pipeline.errors import format_names
-from pipeline.maps.conditions.maps import ChannelName
+from pipeline.io.palettes.class_names import closest_class
+from pipeline.maps.conditions.maps import ChannelName, MapKind
 
 MAP_ENCODERS = (".maps_encoder.", ".foreground.encoder.")
 """The parts of each scale whose first layer sees the maps."""
@@ -22,6 +23,15 @@ def first_layers(weights: dict[str, Tensor]) -> list[str]:
             if encoder in name and weight.ndim == 4:
                 first.setdefault(name.partition(encoder)[0] + encoder, name)
     return list(first.values())
+
+
+def names_in(old_kind: MapKind, kind: MapKind) -> list[ChannelName]:
+    """Returns the channel names of `kind`. A class that the old model lacks gets the name of its closest one."""
+    old_names, names = old_kind.channel_names(), kind.channel_names()
+    for id_, name in kind.palette.names().items() if kind.palette else ():  # the classes are the first channels
+        if names[id_] not in old_names and old_kind.palette and (match := closest_class(name, old_kind.palette)):
+            names[id_] = old_names[match.id]
+    return names
 
 
 def matched_layer(

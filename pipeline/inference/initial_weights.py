@@ -103,7 +103,7 @@ def _check_channels(old_kind: MapKind, kind: MapKind, file: Path, *, by_name: bo
     if kind.palette != old_kind.palette and any(re.fullmatch(r"part \d+", name) for name, _ in names):
         notice(f"warning: {SETTING}: its classes `part N` may be other things here: name them with `vid2vid label`")
     if by_name:
-        if differences := channel_matching.describe_matching(old_names, names):
+        if differences := channel_matching.describe_matching(old_names, channel_matching.names_in(old_kind, kind)):
             notice(f"{SETTING}: {differences}")
     elif len(old_names) != len(names):
         counts = f"it has {len(old_names)} channels, not {len(names)}"
@@ -115,7 +115,7 @@ def _check_channels(old_kind: MapKind, kind: MapKind, file: Path, *, by_name: bo
 def _match_by_name(weights: StateDict, generator: VideoGenerator, old_kind: MapKind, kind: MapKind) -> StateDict:
     """Returns the first layers with the channels of `kind`. Layers that differ in more than that are left out."""
     own, num_frames = generator.state_dict(), generator.past_frames + 1
-    old_names, names = old_kind.channel_names(), kind.channel_names()
+    old_names, names = old_kind.channel_names(), channel_matching.names_in(old_kind, kind)
     features = [("appearance", number) for number in range(FEATURES)]  # they follow the maps, if there is an encoder
     old_counts = [len(old_names), len(old_names) + FEATURES]
     matched = {}

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Iterable, Mapping, Sequence
+from fractions import Fraction
 from pathlib import Path
 from typing import Any
 
@@ -15,9 +16,34 @@ OWN_FILES = "own_files"
 UNKNOWN = "unknown"
 NON_FINITE = "$float"
 """JSON has no infinity or NaN, so such an option is stored as {"$float": "Infinity"}."""
+HASH_DIGITS = 16
+SHARED_IMAGES = 5
+"""A copy shares at least this many image files. Unrelated videos may share a black frame."""
 
 Spans = dict[str, Sequence[float]]
 """The start of a raw file's sha256 -> the first and last second of it that are used. An image has 0 and 1."""
+
+
+def raw_hashes(attributes: Mapping[str, Any]) -> list[str]:
+    """Returns the hashes of the raw files of a clip's sequence. Rendered footage has none."""
+    return [sha256[:HASH_DIGITS] for sha256 in attributes.get("inputs", {}).get("files", ())]
+
+
+def clip_spans(attributes: Mapping[str, Any]) -> Spans:
+    """Returns the parts of the raw files that a clip shows."""
+    if not (hashes := raw_hashes(attributes)):
+        return {}
+    start, stop = attributes["first_frame"], attributes["first_frame"] + attributes["num_frames"]
+    if len(hashes) > 1:
+        return dict.fromkeys(hashes[start:stop], (0, 1))
+    rate = Fraction(attributes["frames_per_second"])
+    return {hashes[0]: (round(float(start / rate), 3), round(float(stop / rate), 3))}
+
+
+def overlap(spans: Spans, known: Spans) -> bool:
+    pairs = ((spans[file], known[file]) for file in spans if file in known)
+    shared = sum(own[0] < other[1] and other[0] < own[1] for own, other in pairs)
+    return shared >= max(1, min(len(spans), SHARED_IMAGES))
 
 
 def join_spans(parts: Iterable[Spans]) -> Spans:
@@ -35,8 +61,30 @@ def trained_on(weights: Path) -> Spans:
     return join_spans(record.get(name, {}) for name in ("training_files", "initial_files"))
 
 
+def ancestors(record: Mapping[str, Any]) -> list[dict[str, Any]]:
+    """Returns the models that this one has started from, the newest first. Older records name only that one."""
+    parents = [
+        {"name": name, "knows_footage": bool(record.get("initial_files"))} for name in record.get("initial_weights", ())
+    ]
+    return list(record.get("ancestors", parents))
+
+
+def as_ancestors(name: str, weights: Path) -> list[dict[str, Any]]:
+    """Returns the `ancestors` of a model that starts from these weights. Takes their folder, or a file in that."""
+    record = read(weights if weights.is_dir() else weights.parent)
+    sizes = {"steps": record.get("steps"), "frames": record.get("dataset", {}).get("frames")}
+    return [{"name": name, **sizes, "knows_footage": "training_files" in record}, *ancestors(record)]
+
+
 def knows_footage(record: Mapping[str, Any]) -> bool:
-    return "training_files" in record
+    """Returns whether the record has the training files of the model, and of all its ancestors."""
+    return "training_files" in record and all(ancestor["knows_footage"] for ancestor in ancestors(record))
+
+
+def _describe_ancestor(ancestor: Mapping[str, Any]) -> str:
+    facts = [f"{ancestor['steps']} steps on {ancestor['frames']} frames"] if ancestor.get("frames") else []
+    facts += [] if ancestor["knows_footage"] else ["footage unknown"]
+    return f"{ancestor['name']} ({', '.join(facts)})" if facts else str(ancestor["name"])
 
 
 def read(networks: Path) -> dict[str, Any]:
@@ -110,6 +158,7 @@ def summary(record: Mapping[str, Any]) -> dict[str, str]:
         "steps of all phases": str(record.get("steps", UNKNOWN)),
         "dataset": f"{data['clips']} clips, {data['frames']} frames, cache key {data['key'][:12]}" if data else UNKNOWN,
         "initial weights": with_hashes("initial_weights"),
+        **({"ancestors": ", ".join(map(_describe_ancestor, record["ancestors"]))} if "ancestors" in record else {}),
         "machine": listed("machine"),
         "versions": listed("versions"),
         **{name: f"{loss['file']}, weight {loss['weight']:g}" for name, loss in own_losses.items()},

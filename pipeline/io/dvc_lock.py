@@ -45,3 +45,10 @@ def has_other_inputs(locked: dict[str, Any], project: Path = Path()) -> bool:
 def file_md5(file: Path) -> str:
     with file.open("rb") as opened:
         return hashlib.file_digest(opened, lambda: hashlib.md5(usedforsecurity=False)).hexdigest()
+
+
+def tracking_file(path: Path) -> Path | None:
+    """Returns the .dvc file of a path in the project, or of a folder that holds it."""
+    if path.is_absolute() or ".." in path.parts:
+        return None
+    return next(filter(Path.is_file, (Path(f"{folder}.dvc") for folder in (path, *path.parents[:-1]))), None)

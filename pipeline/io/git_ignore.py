@@ -33,6 +33,14 @@ def exclude(outputs: Iterable[Path]) -> None:
                 opened.write(os.fsencode("\n".join(["", *rules, ""])))
 
 
+def hides(model: Path) -> bool:
+    """Returns whether git ignores the weights of a model in the project."""
+    weights = model / "generator.safetensors" if model.is_dir() else model
+    with suppress(FileNotFoundError):  # there is no git
+        return not model.is_absolute() and bool(_git("check-ignore", "--", str(weights)))
+    return False
+
+
 def _git(*arguments: str, text: str = "", check: bool = False) -> str:
     done = subprocess.run(["git", *arguments], input=os.fsencode(text), capture_output=True, check=check)
     return os.fsdecode(done.stdout)

@@ -74,6 +74,7 @@ class TrainImageGenerator(Section):
             "face_discriminator": None,
             "weights": train.weights.model_copy(update=dict.fromkeys(FACE_WEIGHTS, 0.0)),
             "initial_weights": None,
+            "step_share": train.full_step_share,
             "initial_channels": "by_position",
             "stop_at": None,
             "accumulate": 1,

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain
-from pathlib import Path
+from pathlib import Path, PurePath
 from typing import Annotated, Any, ClassVar, Literal
 
 from pydantic import (
@@ -13,6 +13,7 @@ from pydantic import (
     model_validator,
 )
 
+from pipeline import paths
 from pipeline.params.losses import CustomDiscriminator, LossName, OwnLoss, Weights
 from pipeline.params.networks import Appearance, Discriminator, FaceDiscriminator, Generator, VideoDiscriminator
 from pipeline.params.phases import Phase, PhaseSettings, RefinerPhase, RefinerTraining
@@ -34,6 +35,9 @@ SINGLE_FRAMES_FIRST: list[Any] = [
         "discriminators": False,
     }
 ]
+
+FINE_TUNING_SHARE = 0.25
+"""`run --fine-tune` multiplies `step_share` by this."""
 
 
 class Augmentation(Section):
@@ -156,8 +160,10 @@ class Train(PhaseSettings):
     """Another model to start from: its folder or generator.safetensors, or hf:OWNER/MODEL@COMMIT; null = random
     weights."""
     initial_channels: Literal["by_position", "by_name"] = "by_name"
-    """How the inputs get their initial weights. `by_name` matches classes and maps, whatever their order, and starts
-    new ones at random. `by_position` needs the same number of channels."""
+    """How the inputs get their initial weights. `by_name` matches classes as inference does, and maps by their names,
+    and starts new ones at random. `by_position` needs the same number of channels."""
+    new_clip_weight: Few = 1
+    """Clips that `initial_weights` has not learned are sampled this many times as often as the others."""
     earlier_phases: list[Phase] = SINGLE_FRAMES_FIRST
     """Phases before the last one. Each lists only the settings that differ from the last phase, which is described
     by this section and trains all scales."""
@@ -313,6 +319,7 @@ class Train(PhaseSettings):
         fields = super().key_fields()
         if not self.initial_weights:
             fields.pop("initial_channels", None)
+            fields.pop("new_clip_weight", None)
         fields["losses"] = {name: loss.key_fields() for name, loss in self.losses.items() if loss.weight}
         if not fields["losses"]:
             del fields["losses"]
@@ -344,10 +351,21 @@ class Train(PhaseSettings):
     def with_generator(self, generator: Generator) -> Train:
         return self.model_copy(update={"generator": generator})
 
+    @property
+    def is_fine_tuning(self) -> bool:
+        """Whether `run --fine-tune` has written the start and the share of the steps."""
+        return PurePath(self.initial_weights or "").parent.match(str(paths.starts("*")))
+
+    @property
+    def full_step_share(self) -> float:
+        """That of a training from random weights."""
+        return self.step_share / FINE_TUNING_SHARE if self.is_fine_tuning else self.step_share
+
     def for_comparison(self) -> Train:
         """Turns off the settings that only some methods of the tables support."""
         validation = self.validation.model_copy(update={"every": None, "take": "last"})
         changes: dict[str, Any] = {"appearance": None, "initial_weights": None, "validation": validation}
+        changes["step_share"] = self.full_step_share
         changes["generator"] = self.generator.model_copy(update={"reference": False})
         return self.generator_settings().model_copy(update=changes)
 

@@ -18,6 +18,7 @@ from torch.utils.data import Dataset
 
 from pipeline import params, paths
 from pipeline.errors import InputError
+from pipeline.inference import provenance
 from pipeline.inference.references import GUIDANCE, blank_unwarped, unwarped
 from pipeline.io import arrays
 from pipeline.maps.conditions import objects, reference
@@ -40,6 +41,7 @@ from pipeline.training.excerpt import Excerpt, Loaded
 from pipeline.training.face_position import face_positions
 from pipeline.training.frame_cache import CACHE
 from pipeline.training.schedule import Schedule, TrainingStep
+from pipeline.weights import path_of
 
 COARSE_MAPS = "coarse/maps"
 BLINK_ATTEMPTS = 8
@@ -161,14 +163,25 @@ class Windows(Dataset[Window]):
         return excerpt
 
     def _random_start(self, random: np.random.Generator, length: int, spacing: int) -> tuple[Clip, int]:
-        """Returns a clip and the first frame of a sequence. All possible first frames are equally likely."""
+        """Returns a clip and the first frame of a sequence. All are equally likely, apart from `_clip_weights`."""
         possible_starts = np.maximum(self.num_frames - (self.past_frames + length - 1) * spacing, 0)
+        possible_starts = possible_starts * self._clip_weights
         ends = possible_starts.cumsum()
         chosen = int(random.integers(ends[-1]))  # counts through the possible first frames of all clips
         number = int(np.searchsorted(ends, chosen, side="right"))
         clip = self._rows[number]
-        offset_in_clip = chosen - int(ends[number] - possible_starts[number])
+        offset_in_clip = (chosen - int(ends[number] - possible_starts[number])) // int(self._clip_weights[number])
         return clip, int(clip["start"]) + offset_in_clip + self.past_frames * spacing
+
+    @cached_property
+    def _clip_weights(self) -> np.ndarray:
+        """See `train.new_clip_weight`."""
+        if self.p.new_clip_weight == 1 or not self.p.initial_weights:
+            return np.ones(len(self.index), int)
+        learned = provenance.trained_on(path_of(self.p.initial_weights))
+        files = (arrays.reading(self.clips / clip / "frames.zip") for clip in self.index["clip"])
+        is_old = [provenance.overlap(provenance.clip_spans(file.attributes), learned) for file in files]
+        return np.where(is_old, 1, self.p.new_clip_weight)
 
     def _random_blink(self, random: np.random.Generator, length: int, spacing: int) -> tuple[Clip, int]:
         """Like `_random_start`, but the sequence shows closed eyes, if one of a few random clips has any."""

@@ -85,7 +85,8 @@ class ModelRecord:
         if self.segmentation and len(clips):
             values["segmenter"] = min(labeller_keys(self.segmentation, clips["clip"]), default=None)
         if self.initial_weights:
-            values["initial_files"] = provenance.trained_on(path_of(self.initial_weights))
+            values["initial_files"] = provenance.trained_on(start := path_of(self.initial_weights))
+            values["ancestors"] = provenance.as_ancestors(portable(self.initial_weights), start)
         provenance.write(networks, values)
         p, left_out = self.generator, set[str]()
         if p.path and (left_out := {*private_files.unneeded(networks, p.path, dict(generator_files(p)), p.code)}):

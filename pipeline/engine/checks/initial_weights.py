@@ -6,7 +6,9 @@ from pathlib import Path
 from pipeline import paths, weights
 from pipeline.engine.checks.expected_maps import expected_kind
 from pipeline.errors import InputError
+from pipeline.io import dvc_lock, git_ignore
 from pipeline.params.file import Params
+from pipeline.runtime.progress import notice
 
 
 def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Iterator[str]:
@@ -23,7 +25,13 @@ def problems(dataset: str, all_params: Params, stages: Collection[str]) -> Itera
     except InputError:  # the check for missing weights reports it
         if p.initial_weights.partition("@")[0] in all_params.datasets():
             yield f"a copy of that model: {_how_to_copy(p.initial_weights, dataset)}"
+        elif tracked := dvc_lock.tracking_file(Path(p.initial_weights)):
+            yield f"its initial weights from DVC: run `dvc pull {tracked}`"
+        elif "@" not in p.initial_weights:
+            yield f"or, if another clone has {p.initial_weights}: run `dvc add` and `dvc push` on it there"
         return
+    if not (p.is_fine_tuning or dvc_lock.tracking_file(path)) and git_ignore.hides(path):
+        notice(f"warning: neither git nor DVC has {path}, so a clone cannot train {dataset}: run `dvc add {path}`")
     import torch  # it takes seconds
 
     from models.video_generator import VideoGenerator

@@ -46,10 +46,14 @@ def changed_sequences(plan: StagePlan, now: RunRecord, missing: list[str], clips
     return added + _clause(sorted(sequences - set(now.inputs or ())), "is gone", "are gone")
 
 
-def changed_training_data(target: Target, clips: list[Row]) -> list[str]:
+def added_training_videos(target: Target, clips: list[Row]) -> int:
     """Compares the number of training videos with the record of the model. A pulled model has no other history."""
     trained = provenance.read(paths.networks(target.folder)).get("dataset", {}).get("videos")
-    added = count_training_videos(clips) - trained if trained else 0
+    return count_training_videos(clips) - int(trained) if trained else 0
+
+
+def changed_training_data(target: Target, clips: list[Row]) -> list[str]:
+    added = added_training_videos(target, clips)
     count = with_unit(added, "new video") if added > 0 else f"{with_unit(-added, 'video')} fewer"
     return [f"the training data has {count}"] if added else []
 

@@ -21,7 +21,7 @@ FIRST = ["sky", "traffic light", "car"]
 
 
 def kind_of(names, *others):
-    classes = [Class(n, name, (n, n, n), foreground=name.lower() == "car") for n, name in enumerate(names)]
+    classes = [Class(n, name, (n, n, n), foreground=name.lower() in ("car", "van")) for n, name in enumerate(names)]
     return MapKind(LabelCondition(Palette("mine", tuple(classes), ())), *others)
 
 
@@ -55,6 +55,13 @@ def test_classes_and_maps_are_matched_by_name(fine_tune, capsys):
     kind = kind_of(["Car", "bike", "Sky", "Traffic_Light"], EdgeCondition())
     torch.testing.assert_close(*fine_tune(kind, [2, 3, 0], by_name=True), atol=1e-3, rtol=0)
     assert "start with random weights: bike, edge" in capsys.readouterr().err
+
+
+def test_synonyms_and_more_general_classes_give_their_weights(fine_tune, capsys):
+    kind = kind_of(["Car", "van", "Sky", "traffic lights"])
+    for car in (0, 1):
+        torch.testing.assert_close(*fine_tune(kind, [2, 3, car], by_name=True), atol=1e-3, rtol=0)
+    assert not capsys.readouterr().err
 
 
 @pytest.mark.slow

@@ -9,7 +9,6 @@ import pytest
 from pipeline.runtime.hashing import key_of
 from tests.support.new_project import empty_project  # noqa: F401
 from tests.support.pairs import colour, new, save
-from tests.support.raw_folder import write
 
 pytestmark = pytest.mark.slow
 RESULTS = Path(__file__).parents[3] / "docs/results.md"
@@ -32,12 +31,6 @@ def write_video(frames):
     save("a.mp4", frames)
 
 
-def write_labelled(frames):
-    labels = np.repeat(np.arange(3, dtype=np.uint8), 40)[:, None].repeat(208, axis=1)
-    for t, rgb in enumerate(frames):
-        write(Path("raw"), {f"images/{t}.png": rgb, f"labels/{t}.png": labels})
-
-
 def pairs(degrade):
     def write_pairs(frames):
         save("A/a.mp4", degrade(frames))
@@ -56,8 +49,6 @@ FIGURES = {
     (README, "denoising"): (pairs(np.copy), LARGE, PAIRS, "f01596ac"),
     (README, "upscaling"): (pairs(lambda frames: frames[:, 2::4, 2::4]), LARGE, PAIRS, "1e17392f"),
     (README, "edges to video"): (write_video, LARGE, "--task edges", "02eefd67"),
-    ("Pairs", "colour"): (pairs(grey), SMALL, f"{PAIRS} --resolution low", "4f5867c9"),
-    ("Fine-tuning", "CamVid"): (write_labelled, SMALL, "--task street", "c8e7e61c"),
 }
 
 

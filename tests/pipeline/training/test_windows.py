@@ -1,3 +1,4 @@
+from collections import Counter
 from pathlib import Path
 
 import numpy as np
@@ -8,6 +9,7 @@ import torch
 from models.discriminator import temporal_groups
 from pipeline import params
 from pipeline.errors import InputError
+from pipeline.inference import provenance
 from pipeline.io import arrays, palettes
 from pipeline.maps.conditions.maps import Maps
 from pipeline.maps.keypoints import eyes
@@ -87,6 +89,18 @@ def test_a_window_has_frames_maps_and_flow_of_the_same_times(folder):
         assert seen == list(range(seen[0], seen[0] + 5)) == labels(window, n)
         assert window["optical_flow"][n, :, 0, 0, 0].tolist() == seen[2:]
     assert window["confidence"].min() == 255
+
+
+def test_new_clips_are_sampled_more_often_than_those_of_the_initial_weights(folder, tmp_path, monkeypatch):
+    spans = iter([{"old file": (0, 1)}, {"new file": (0, 1)}])  # of a and b
+    monkeypatch.setattr(provenance, "clip_spans", lambda attributes: next(spans))
+    provenance.write(tmp_path, {"initial_files": {"old file": (0, 1)}})
+    sampler, random = windows(folder, initial_weights=str(tmp_path), new_clip_weight=3), np.random.default_rng(0)
+    chosen = Counter(
+        (clip["clip"], start) for clip, start in (sampler._random_start(random, 3, 1) for _ in range(5500))
+    )
+    expected = {("a", start): 500 for start in range(2, 7)} | {("b", start): 1500 for start in (2, 3)}
+    assert chosen == pytest.approx(expected, rel=0.15)
 
 
 def test_without_past_frames_the_first_maps_are_repeated(folder):

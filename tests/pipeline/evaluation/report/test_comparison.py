@@ -45,7 +45,8 @@ def test_the_csv_is_unrounded_and_opens_in_excel(tmp_path):
     table = pd.read_csv(file, index_col=0)
     assert [*table] == ["a", "b", "notes"] and table.loc["FVD ↓", ["a", "b"]].tolist() == [90.1234, 1234.56]
     assert table["notes"].dropna().tolist() == [
-        "The test clips or their frames differ, so the scores cannot be compared."
+        "The test clips or their frames differ, so the scores cannot be compared. "
+        "To score models alike, add --on DATASET."
     ]
 
 

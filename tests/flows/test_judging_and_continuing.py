@@ -1,7 +1,9 @@
-"""`vid2vid compare --on`: models are scored on datasets that have not trained them."""
+"""`compare --on` scores models on datasets that have not trained them, and `run --fine-tune` continues them."""
 
 import json
+import re
 import shutil
+from itertools import product
 from pathlib import Path
 from unittest import mock
 
@@ -17,6 +19,7 @@ from pipeline.__main__ import main
 from pipeline.engine.workers import worker
 from pipeline.evaluation.report.gate import WORSE
 from pipeline.io import arrays, video
+from pipeline.params.file import load
 from pipeline.project import create
 from pipeline.vision import visualize
 from tests.conftest import IN_PROCESS, change_params
@@ -32,9 +35,9 @@ def street(seed, width=64, height=32, num_frames=20):
     return [*sample_world.render(city=2, seed=seed, num_frames=num_frames, width=width, height=height)]
 
 
-def save_video(file, seed):
-    Path(file).parent.mkdir(exist_ok=True)
-    video.write_mp4(Path(file), [frame.rgb for frame in street(seed)], "10/1", 10)
+def save_video(file, seed, num_frames=20):
+    Path(file).parent.mkdir(parents=True, exist_ok=True)
+    video.write_mp4(Path(file), [frame.rgb for frame in street(seed, num_frames=num_frames)], "10/1", 10)
 
 
 @pytest.fixture(scope="module")
@@ -164,3 +167,73 @@ def test_a_wrong_comparison_is_refused(command, problem):
     with pytest.raises(SystemExit, match=problem):
         main(["compare", *command.split()])
     assert not list(paths.REPORTS.glob("*.compare"))
+
+
+def settings():
+    return load(paths.PARAMS).entry("m").train
+
+
+def test_a_model_is_continued_twice_and_remembers_what_its_ancestors_have_learned(capsys):
+    fine_tune, before = "run m --stage train --fine-tune", paths.PARAMS.read_bytes()
+    assert "is up to date" in printed(capsys, fine_tune)
+    save_video("raw/second.mp4", 3)
+    assert "For 1 new video, train@m starts again from random weights" in printed(capsys, "run m --dry")
+    assert "trained from step 1 of 1" in printed(capsys, f"{fine_tune} --dry") and paths.PARAMS.read_bytes() == before
+    assert "Its present model is kept in data/m.starts/" in printed(capsys, fine_tune)
+    first = settings()
+    assert first.step_share == 0.25 and first.for_comparison().step_share == 1
+    assert "is up to date" in printed(capsys, fine_tune) and settings() == first
+
+    Path("raw/seen.mp4").unlink()
+    save_video("raw/third.mp4", 4)
+    printed(capsys, fine_tune)
+    second = settings()
+    assert second.step_share == 0.25 and "for a full training: 1\n" in paths.PARAMS.read_text()
+    assert {file.stem for file in paths.starts("m").glob("[!.]*")} == {Path(second.initial_weights).name}
+    main(["export", "m", "continued"])
+    card = Path("continued/README.md").read_text()
+    assert re.search(f"ancestors . {second.initial_weights} .1 steps on 20 frames., {first.initial_weights}", card)
+    text = printed(capsys, "compare continued --on bench")
+    assert "renamed_000000 (is from a training file of an ancestor of continued)" in text
+
+
+def test_a_start_that_was_exported_by_hand_needs_dvc_add(capsys):
+    change_params(paths.PARAMS, {"datasets": {"m": {"train": {"initial_weights": "copy"}}}})
+    assert "a clone cannot train m: run `dvc add copy`" in printed(capsys, "run m --dry")
+    sh(Path.cwd(), "dvc add -q copy", "rm -r copy")
+    with pytest.raises(SystemExit, match=r"run `dvc pull copy\.dvc`"):
+        main(["run", "m", "--dry"])
+
+
+@pytest.mark.parametrize(
+    ("command", "changes", "problem"),
+    [
+        ("bench", {}, "bench has only test clips"),
+        ("m --stage dataset", {}, "train is not part of this run"),
+        ("m --no-training", {}, "does not work with --no-training"),
+        ("m", {"generator": {"width": 8}}, "does not fit train.generator"),
+    ],
+)
+def test_a_refused_fine_tuning_changes_nothing(command, changes, problem):
+    change_params(paths.PARAMS, {"datasets": {"m": {"train": changes}}} if changes else {})
+    before = paths.PARAMS.read_bytes()
+    with pytest.raises(SystemExit, match=problem):
+        main(["run", *command.split(), "--fine-tune"])
+    assert paths.PARAMS.read_bytes() == before and not list(paths.DATA.glob("*.starts/*"))
+
+
+@pytest.mark.parametrize("road_frames", [20, 30])
+def test_only_videos_of_equal_length_may_be_maps_of_each_other(road_frames, capsys):
+    for seed, name in enumerate(["train/w1_town", "train/w1_road", "test/t_town", "test/t_road"]):
+        save_video(f"weeks/{name}.mp4", seed, road_frames if "road" in name else 20)
+    text = printed(capsys, "new weeks --task edges --quick --resolution low --name weeks")
+    assert ("have the same names" in text) == (road_frames == 20)
+
+
+def test_a_refused_entry_leaves_no_table():
+    for split, t in product(("train", "test"), range(20)):
+        visualize.save(Path(f"dense/{split}/images/a/{t}.png"), np.full((32, 64, 3), t, np.uint8))
+        visualize.save(Path(f"dense/{split}/labels/a/{t}.png"), np.tri(32, 64, dtype=np.uint8))
+    with pytest.raises(SystemExit, match="compare --segmenter"):
+        main(["new", "dense", "--task", "street", "--name", "dense", "--weights-from", "m"])
+    assert not list(paths.DATA.glob("dense.*"))
