@@ -181,7 +181,8 @@ def _run(
         if sync:
             return _run_synced(targets, reporter, [], allow_training=allow_training, fine_tune=fine_tune)
         if fine_tune:
-            fine_tuning.save_request(targets)
+            with stage_locks.using_workspace():
+                fine_tuning.save_request(targets)
         return _run_stages(targets, reporter, [], allow_training=allow_training)
 
 

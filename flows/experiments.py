@@ -167,6 +167,9 @@ class Experiment:
         for name in ("generator.json", "generator.safetensors", REFERENCES):
             self.file("train", f"networks/{name}")
         if not (record.parent / "generator.json").is_file():
+            if dvc_lock.read_entry(self._fetch(paths.DVC_LOCK), "train", self.dataset):
+                advice = "run `dvc push --all-commits` where it was trained"
+                raise InputError(f"the model of {self.label} is not in DVC's cache or remote: {advice}")
             raise InputError(f"{self.label} has no model: commit dvc.lock after `vid2vid run {self.dataset}`")
         entry = self.recorded_entry()
         if clips := provenance.read(record.parent).get("settings", {}).get("clips"):

@@ -5,6 +5,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from flows import driver
+from flows.scheduler import Scheduler
 from pipeline import paths
 from pipeline.engine.targets import Target, with_upstream
 from pipeline.errors import InputError, with_unit
@@ -20,8 +21,8 @@ def check_options(*, recompute: str | None, trial: bool, allow_training: bool) -
         raise InputError(f"--fine-tune does not work with {option}: leave out one of them")
 
 
-def _new_start(targets: list[Target]) -> Start | None:
-    """Returns None if the model is up to date, or if its fine-tuning has begun."""
+def _new_start(targets: list[Target], *, dry: bool = False) -> Start | None:
+    """Returns None if the model is up to date, or if its fine-tuning has begun. It may cut new footage."""
     all_params, dataset = load(paths.PARAMS), targets[0].dataset
     entry, training = all_params.entry(dataset), Target("train", dataset)
     if training not in with_upstream(targets, all_params):
@@ -30,13 +31,19 @@ def _new_start(targets: list[Target]) -> Start | None:
     if start.folder == Path(entry.train.initial_weights or ""):
         return None
     step = driver.dry_run([training])[-1]
+    if step.is_guess and not dry:  # a new video may turn out to have no training clip
+        cutting = Scheduler(driver.prepare([Target("clips", dataset)]))
+        cutting.run()
+        if not cutting.has_succeeded:
+            raise InputError(f"--fine-tune has changed nothing, because clips@{dataset} has failed")
+        step = driver.dry_run([training])[-1]
     return start if step.missing or step.rows is None else None
 
 
 def with_request(targets: list[Target]) -> Params:
     """Returns the settings for a dry run. It copies no model, so they have only the short schedule."""
     all_params, dataset = load(paths.PARAMS), targets[0].dataset
-    if not (start := _new_start(targets)):
+    if not (start := _new_start(targets, dry=True)):
         return all_params
     log.say(f"--fine-tune would copy the model of {dataset} to {start.folder}, and start from there")
     entry = all_params.entry(dataset)
@@ -48,7 +55,7 @@ def with_request(targets: list[Target]) -> Params:
 def save_request(targets: list[Target], upload: Callable[[Path], None] = lambda file: None) -> bool:
     """Returns whether it has changed params.yaml. Raises InputError first if the run would be refused.
 
-    `upload` gets the .dvc file of the start, before any setting names that.
+    `upload` gets the .dvc file of the start, before any setting names that. The caller locks the workspace.
     """
     if not (start := _new_start(targets)):
         return False
@@ -70,7 +77,7 @@ def save_request(targets: list[Target], upload: Callable[[Path], None] = lambda 
     for folder in fine_tuning.unused_starts(start.dataset):
         recorder.remove(folder)
     log.say(
-        f"Fine-tuning {start.dataset} for {with_unit(p.total_steps, 'step')}. Its present model is kept in {start.folder}, "
-        f"which DVC tracks and {paths.PARAMS} names."
+        f"Fine-tuning {start.dataset} for {with_unit(p.total_steps, 'step')}. "
+        f"Its present model is kept in {start.folder}, which DVC tracks and {paths.PARAMS} names."
     )
     return True

@@ -66,7 +66,8 @@ def run(
                 status = _run_synced(targets, ending, allow_training=allow_training, fine_tune=fine_tune)
             else:
                 if fine_tune:
-                    fine_tuning.save_request(targets)
+                    with stage_locks.using_workspace(), outputs.clean_up_on_signals():
+                        fine_tuning.save_request(targets)
                 status = _run_up_to(targets, to_continue, allow_training=allow_training)
         if status:
             ending.result = "Failed"

@@ -45,6 +45,9 @@ def _require_remote() -> None:
 def pull(stages: list[Target], all_params: Params) -> None:
     """Pulls the stages that have run before. DVC stops at a changed output that is not in its cache."""
     locked = _locked_stages()
+    judges = {all_params.entry(dataset).evaluate.segmenter for stage, dataset in stages if stage == "evaluate"}
+    owners = (all_params.entry(name).segmentation.weights_from for name in all_params.datasets() if name in judges)
+    stages = [*dict.fromkeys([*stages, *(Target("segmentation_model", owner) for owner in owners)])]
     advice = "check that the DVC remote has all outputs, and move away any that have changed here"
     _dvc("pull", [*(_address(stage) for stage in stages if stage in locked), *_starts(stages, all_params)], advice)
 

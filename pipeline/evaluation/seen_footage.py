@@ -60,7 +60,9 @@ class TrainingFootage:
 
 
 def training_clips(clips: Path, dataset: Path) -> dict[Path, range]:
+    """Leaves out those that were not pulled."""
     rows = read_index(dataset, "train").to_dict("records")
+    rows = [row for row in rows if (clips / row["clip"] / "frames.zip").is_file()]
     return {clips / row["clip"]: range(row["start"], row["start"] + row["num_frames"]) for row in rows}
 
 

@@ -362,7 +362,7 @@ class MapModel(Model):
         """Writes `frames.zip` and `video.mp4`, of the longest run of frames without a missing face or person."""
         if not clip.converted_size:
             require_suitable(clip.maps, self.generator, str(clip.folder))
-        frames = clip.maps.usable_frames(len(clip.maps))
+        frames = clip.frames or clip.maps.usable_frames(len(clip.maps))
         if not frames:  # the dataset leaves the clip out, but a result without this file counts as incomplete
             arrays.write(out / "frames.zip", made_by)
             return

@@ -57,6 +57,8 @@ class StoredClip:
     """The folder with the clip's optical flow, if the generator sees it."""
     converted_size: Size | None = None
     """If set, the maps are of another dataset. They are converted to the model's classes, and to this size."""
+    frames: range | None = None
+    """Those to generate. None = the longest run in which its maps lack no face or person."""
 
     def real_frames(self, frames: range) -> np.ndarray:
         """Returns the frames at the size of the generator's maps."""

@@ -91,7 +91,7 @@ def unused_starts(dataset: str) -> list[Path]:
     content = edit_params.read()["datasets"].values()
     named = {Path(str(((entry or {}).get("train") or {}).get("initial_weights"))) for entry in content}
     copies = (file.with_suffix("") for file in paths.starts(dataset).glob(f"{'[0-9a-f]' * 8}.dvc"))
-    return [folder for folder in copies if folder not in named]
+    return [folder for folder in copies if not any(path.is_relative_to(folder) for path in named)]
 
 
 def suggestion(training: StageForecast, clips: StageForecast) -> str:

@@ -79,6 +79,10 @@ def run(
     if isinstance(source, params.OwnFiles) and (ignore_splits or (is_new_footage and source.ignore_splits)):
         entry["source"]["ignore_splits"] = [*ignore_splits]
         source = source.model_copy(update={"ignore_splits": [*ignore_splits]})
+    if is_new_footage and copied.train.is_fine_tuning:  # its start is a model of the other footage
+        for setting in {"initial_weights", "new_clip_weight", "step_share"} & entry["train"].keys():
+            edit_params.remove(entry["train"], setting)
+        entry["train"]["step_share"] = copied.train.full_step_share
     if path:
         _set_footage(name, entry, source, path, copied=copied, palette=palette, is_new=is_new_footage)
         learns_labels = not weights_from and is_new_footage and copied.segmentation.weights_from == like

@@ -92,7 +92,7 @@ def test_all_forms_of_a_model_get_the_scores_of_its_report_and_are_cached(capsys
 def test_clips_that_any_model_has_learned_are_left_out_for_all(capsys):
     shutil.copytree("copy", "anonymous", ignore=shutil.ignore_patterns("made_by.json"))
     text = printed(capsys, "compare anonymous copy --on bench --baselines")
-    assert "renamed_000000 (is from a training file of copy)" in text and "anonymous has no whole record" in text
+    assert "renamed_000000 (is from a training file of copy)" in text and "anonymous has no complete record" in text
     scores = clip_scores("bench")
     assert set(scores.index) == {"anonymous (footage unknown)", "copy", "copy first frame"}
     assert set(scores["clip"]) == {"new_000000"}
@@ -123,7 +123,7 @@ def test_a_fetched_dataset_scores_and_exports_outside_of_a_project(capsys, tmp_p
     with pytest.raises(SystemExit) as ended:
         printed(capsys, "compare mine=../project/copy noisy=results --on bench --fail-if-worse")
     text = " ".join(capsys.readouterr().out.split())
-    assert "which differ in: edges.options" in text and "mine (other maps)" in clip_scores("bench").index
+    assert "that differ in edges.options" in text and "mine (other maps)" in clip_scores("bench").index
     assert ended.value.code == WORSE and "Failed: mine is worse than noisy by" in text
 
 
@@ -174,8 +174,11 @@ def settings():
 
 
 def test_a_model_is_continued_twice_and_remembers_what_its_ancestors_have_learned(capsys):
-    fine_tune, before = "run m --stage train --fine-tune", paths.PARAMS.read_bytes()
-    assert "is up to date" in printed(capsys, fine_tune)
+    fine_tune = "run m --stage train --fine-tune"
+    change_params(paths.PARAMS, {"datasets": {"m": {"clips": {"max_left_out": 0.5}}}})
+    before = paths.PARAMS.read_bytes()
+    save_video("raw/second.mp4", 3, num_frames=2)
+    assert "is up to date" in printed(capsys, fine_tune) and paths.PARAMS.read_bytes() == before
     save_video("raw/second.mp4", 3)
     assert "For 1 new video, train@m starts again from random weights" in printed(capsys, "run m --dry")
     assert "trained from step 1 of 1" in printed(capsys, f"{fine_tune} --dry") and paths.PARAMS.read_bytes() == before
@@ -195,6 +198,8 @@ def test_a_model_is_continued_twice_and_remembers_what_its_ancestors_have_learne
     assert re.search(f"ancestors . {second.initial_weights} .1 steps on 20 frames., {first.initial_weights}", card)
     text = printed(capsys, "compare continued --on bench")
     assert "renamed_000000 (is from a training file of an ancestor of continued)" in text
+    main(["new", "held", "--like", "m", "--name", "other"])
+    assert load(paths.PARAMS).entry("other").train == load(paths.PARAMS).entry("bench").train
 
 
 def test_a_start_that_was_exported_by_hand_needs_dvc_add(capsys):

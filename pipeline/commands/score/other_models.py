@@ -27,6 +27,7 @@ from pipeline.io import arrays
 from pipeline.io.split_table import read_index
 from pipeline.maps.conditions.instances import InstanceCondition
 from pipeline.maps.conditions.maps import Maps
+from pipeline.params.metrics import TRAINING_FOOTAGE
 from pipeline.preprocessing.segmenter.scores import labeller_keys
 from pipeline.runtime.hashing import file_sha256
 from pipeline.weights import load_once
@@ -123,10 +124,15 @@ class JudgedModel:
         generate = partial(_generate, self.folder.networks.absolute(), file and file.absolute(), self.p, device=device)
         calls, keys = {}, {}
         for clip in clips:
-            own = maps.for_clip(clip.name)
-            stored = StoredClip(clip.folder, own, Path(), self.image_generator.absolute(), None, converted_size)
+            own, frames = maps.for_clip(clip.name), range(clip.times.start - clip.given, clip.times.stop)
+            stored = StoredClip(clip.folder, own, Path(), self.image_generator.absolute(), None, converted_size, frames)
             calls[clip.name] = partial(generate, stored)
-            keys[clip.name] = [clip.name, *map(content_key, (clip.frames, *own.files().values()))]
+            keys[clip.name] = [
+                clip.name,
+                frames.start,
+                frames.stop,
+                *map(content_key, (clip.frames, *own.files().values())),
+            ]
         settings = [self._hashes(), self.p.first_frame, converted_size]
         jobs = CommandJobs.like("synthesize", settings, keys, machine)
         videos = jobs.folders("generating", calls, count_pixels(clips))
@@ -140,11 +146,14 @@ class JudgedModel:
             )
         if differences := ", ".join(self._differences(maps, clips)):
             marks.append(OTHER_MAPS)
-            notes.append(f"{self.label} has learned from other maps, which differ in: {differences}.")
+            notes.append(f"{self.label} was trained on maps that differ in {differences}.")
         if not (provenance.knows_footage(self.record) or (self.data and not self.record and not self.folder.step)):
             marks.append(UNKNOWN_FOOTAGE)
-            notes.append(f"{self.label} has no whole record of its training, so it may have learned these clips.")
-            about = about | {"footage": ""}
+            notes.append(
+                f"{self.label} has no complete record of its training footage, so it may have seen these clips."
+            )
+            if TRAINING_FOOTAGE not in about["footage"]:
+                about = about | {"footage": ""}
         train = provenance.flat_settings({"train": self.record.get("settings", {}).get("train", {})})
         method = ComparedMethod(
             " ".join(filter(None, marks)),

@@ -81,6 +81,8 @@ class SavedModels:
                 raise InputError(f"the training has just replaced {self.dataset}@{name}: try {self.dataset}@{LATEST}")
         elif self.planned:  # releases before 0.9 have not marked their checkpoints
             mark_unfinished(folder, self.entry.train, step)
+        if not provenance.read(folder) and (record := provenance.read(paths.networks(saved.folder))):
+            provenance.write(folder, record | {"steps": step})  # a checkpoint has learned the footage of its training
         return step
 
     def _step_of(self, name: str) -> int:

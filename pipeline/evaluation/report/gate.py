@@ -40,8 +40,9 @@ class Gate:
     def judge(self, columns: Sequence[ComparedMethod], groups: Mapping[str, str]) -> tuple[int, str]:
         """Returns the exit status and its reason. Raises InputError if the scores cannot be compared."""
         methods = [method for method in columns if not method.is_baseline]
-        if not (comparison.have_same_frames(methods, groups) and comparison.have_same_labels(methods)):
-            raise InputError(f"{OPTION} needs the same test clips and labels for all models: add --on DATASET")
+        are_alike = all(method.scored_with == methods[0].scored_with for method in methods)
+        if not (are_alike and comparison.have_same_frames(methods, groups) and comparison.have_same_labels(methods)):
+            raise InputError(f"{OPTION} needs the same test clips and labels, and the same scoring: add --on DATASET")
         for number in comparison.unranked_methods(methods):
             raise InputError(f"{OPTION}: {methods[number].label} is not ranked, so leave it out")
         first, *others = methods

@@ -45,6 +45,7 @@ def test_a_wrong_option_is_refused(option):
     [
         (method("b", "psnr", 1.0, frames=7), "same test clips"),
         (method("b", "psnr", 1.0, labels_hash="other"), "same test clips and labels"),
+        (method("b", "psnr", 1.0, scored_with={"evaluate.pairs": 2}), "the same scoring"),
         (method("b", "psnr", 1.0, is_cropped=True), "b is not ranked"),
         (method("b", "psnr", None), "b has no PSNR"),
     ],
