@@ -66,4 +66,4 @@ def class_table(own: Palette, labels: Palette) -> UInt8[np.ndarray, " 256"]:
             table[id_] = id_
         elif not re.fullmatch(r"part \d+", name) and (match := closest_class(name, labels)):
             table[id_] = match.id
-    return labels.learned_labels(table)
+    return labels.learned_labels(table[None])[0]

@@ -85,8 +85,9 @@ def test_all_forms_of_a_model_get_the_scores_of_its_report_and_are_cached(capsys
         for row in json.loads(Path("data/m/evaluate/metrics.json").read_text())["clips"]
         if row["method"] == "vid2vid"
     )
-    for label in ("m", "HEAD", "folder"):
-        assert clip_scores("m").loc[label].drop("group").to_dict() | {"method": "vid2vid"} == row
+    scores = clip_scores("m").drop(columns="group").assign(method="vid2vid").to_dict("index")
+    assert scores["m"] == scores["HEAD"] == row
+    assert scores["folder"] == pytest.approx(row, rel=0.02)  # an export rounds the weights to float16
 
 
 def test_clips_that_any_model_has_learned_are_left_out_for_all(capsys):
@@ -238,7 +239,7 @@ def test_only_videos_of_equal_length_may_be_maps_of_each_other(road_frames, caps
 def test_a_refused_entry_leaves_no_table():
     for split, t in product(("train", "test"), range(20)):
         visualize.save(Path(f"dense/{split}/images/a/{t}.png"), np.full((32, 64, 3), t, np.uint8))
-        visualize.save(Path(f"dense/{split}/labels/a/{t}.png"), np.tri(32, 64, dtype=np.uint8))
+        visualize.save(Path(f"dense/{split}/labels/a/{t}.png"), np.tri(32, 64, dtype=np.uint8) * 3)
     with pytest.raises(SystemExit, match="compare --segmenter"):
-        main(["new", "dense", "--task", "street", "--name", "dense", "--weights-from", "m"])
+        main(["new", "dense", "--task", "street", "--name", "dense", "--palette", "camvid", "--weights-from", "m"])
     assert not list(paths.DATA.glob("dense.*"))
