@@ -3,7 +3,6 @@
 import json
 import re
 import shutil
-from itertools import product
 from pathlib import Path
 from unittest import mock
 
@@ -87,7 +86,8 @@ def test_all_forms_of_a_model_get_the_scores_of_its_report_and_are_cached(capsys
     )
     scores = clip_scores("m").drop(columns="group").assign(method="vid2vid").to_dict("index")
     assert scores["m"] == scores["HEAD"] == row
-    assert scores["folder"] == pytest.approx(row, rel=0.02)  # an export rounds the weights to float16
+    for key in ("resnet_distance", "psnr"):  # an export rounds the weights to float16
+        assert scores["folder"][key] == pytest.approx(row[key], rel=0.002)
 
 
 def test_clips_that_any_model_has_learned_are_left_out_for_all(capsys):
@@ -237,9 +237,10 @@ def test_only_videos_of_equal_length_may_be_maps_of_each_other(road_frames, caps
 
 
 def test_a_refused_entry_leaves_no_table():
-    for split, t in product(("train", "test"), range(20)):
-        visualize.save(Path(f"dense/{split}/images/a/{t}.png"), np.full((32, 64, 3), t, np.uint8))
-        visualize.save(Path(f"dense/{split}/labels/a/{t}.png"), np.tri(32, 64, dtype=np.uint8) * 3)
+    for seed, split in enumerate(("train", "test")):
+        for t, frame in enumerate(street(seed, 128, 64)):
+            visualize.save(Path(f"dense/images/{split}/a/{t}.png"), frame.rgb)
+            visualize.save(Path(f"dense/labels/{split}/a/{t}.png"), 1 + np.tri(64, 128, dtype=np.uint8))
     with pytest.raises(SystemExit, match="compare --segmenter"):
-        main(["new", "dense", "--task", "street", "--name", "dense", "--palette", "camvid", "--weights-from", "m"])
+        main(["new", "dense", "--task", "street", "--name", "dense", "--weights-from", "m"])
     assert not list(paths.DATA.glob("dense.*"))

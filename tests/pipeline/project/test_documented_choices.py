@@ -49,6 +49,7 @@ FIGURES = {
     (README, "denoising"): (pairs(np.copy), LARGE, PAIRS, "f01596ac"),
     (README, "upscaling"): (pairs(lambda frames: frames[:, 2::4, 2::4]), LARGE, PAIRS, "1e17392f"),
     (README, "edges to video"): (write_video, LARGE, "--task edges", "02eefd67"),
+    ("Fine-tuning", "untouched"): (write_video, (128, 72), "--task edges --resolution low", "7a63a79a"),
 }
 
 
