@@ -1,27 +1,22 @@
 """`vid2vid compare`: opens models, experiments and the videos of other methods, and writes their comparison."""
 
 import logging
-import re
 from collections.abc import Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from dataclasses import dataclass, replace
 from functools import partial
 from math import ceil
 from pathlib import Path
-from typing import Any
 
 import numpy as np
-from dvc.exceptions import DvcException
 
-from flows.experiments import Experiment, open_revision
+from flows.compare_request import TWO_OR_MORE, Request, is_revision
+from flows.experiments import Experiment
 from pipeline import params, paths
 from pipeline.commands.score import other_methods
-from pipeline.commands.score.frame_pairing import FITS
 from pipeline.commands.score.on_dataset import Benchmark
 from pipeline.commands.score.other_methods import ScoredDataset
 from pipeline.commands.score.other_models import JudgedModel
-from pipeline.commands.score.pairing_check import PairingOptions
-from pipeline.commands.score.scored_files import is_pattern
 from pipeline.commands.synthesize.command import prepare_torch
 from pipeline.engine.checkpoints import model_status
 from pipeline.engine.checkpoints.named_models import find_model, require_trained_code
@@ -31,14 +26,13 @@ from pipeline.evaluation.real_clips import RealClip
 from pipeline.evaluation.report import comparison
 from pipeline.evaluation.report.comparison import ComparedMethod
 from pipeline.evaluation.report.gate import Gate
-from pipeline.inference.folder import find_networks, project_datasets
+from pipeline.inference.folder import project_datasets
 from pipeline.inference.generator import is_custom
 from pipeline.io import arrays, outputs
 from pipeline.io.store import ALL_RESULTS, Store
 from pipeline.params.file import load, load_or_released
 from pipeline.params.metrics import OPTIONAL
 from pipeline.runtime.progress import track
-from pipeline.weights import hub
 
 CHECKED_CLIPS = 50
 """At most this many test clips are read, to see whether all experiments have the same."""
@@ -46,21 +40,9 @@ SEGMENTER = "segmentation.weights_from"
 
 
 @dataclass(frozen=True)
-class Request:
-    """The methods to compare, and how."""
-
-    labels: list[str]
-    """Of all columns, in their order."""
-    folders: dict[str, Path]
-    """The generated videos of other methods, by their labels."""
-    pairing: dict[str, PairingOptions]
-    given_frames: int | None
-    baselines: bool
-    segmenter: str | None
-
-
-@dataclass(frozen=True)
 class Scored:
+    """The scored methods, and the test clips that the page can show."""
+
     methods: dict[str, ComparedMethod]
     trivial: list[ComparedMethod]
     """The baselines, if they are asked for."""
@@ -92,16 +74,13 @@ def run(
     logging.getLogger("dvc").setLevel(logging.CRITICAL)
     gate = Gate.parse(fail_if_worse) if fail_if_worse is not None else None
     datasets = project_datasets(required=True) if on else load(paths.PARAMS).datasets()
-    models = dict(filter(None, (_label_and_model(name, datasets, on) for name in names)))
-    parsed = dict(_label_and_model(name, datasets, on) or _label_and_folder(name, datasets) for name in names)
-    if len(parsed) < len(names) or len(names) < (1 if on and not gate else 2):
-        raise InputError("name two or more different datasets, revisions, experiments or methods to compare, each once")
-    if (given_frames or 0) < 0:
-        raise InputError(f"--given-frames {given_frames}: give a number of frames, such as 1")
-    folders = {label: Path(folder) for label, folder in parsed.items() if folder and label not in models}
-    chosen = _pairing_options([*folders], given_frames, {"--pair-by": pair_by, "--offset": offset, "--fit": fit})
-    chosen = {label: replace(options, common_frames=common_frames) for label, options in chosen.items()}
-    request = Request([*parsed], folders, chosen, given_frames, baselines, segmenter)
+    if len(names) < (1 if on and not gate else 2):
+        raise InputError(TWO_OR_MORE)
+    if generator and not on:
+        raise InputError("--generator only works with --on")
+    pairing = {"--pair-by": pair_by, "--offset": offset, "--fit": fit}
+    request = Request.parse(names, datasets, pairing, given_frames, on=on, common_frames=common_frames)
+    request = replace(request, baselines=baselines, segmenter=segmenter)
     with arrays.temporary_folder() as copies, ExitStack() as stack:
 
         def open_output(dataset: str) -> tuple[Path, Path]:
@@ -110,15 +89,15 @@ def run(
 
         if on:
             benchmark, entry = _open_benchmark(on, segmenter, gate)
-            judged = _open_models(request, models, datasets, on, generator, copies)
+            judged = _open_models(request, datasets, on, generator, copies)
             written, new = open_output(benchmark.scored.folder.name)
             stack.enter_context(Store(paths.store()).locked(ALL_RESULTS, shared=True))  # against `store prune`
             scored = _score_on(benchmark, entry, judged, request)
         else:
-            experiments = _open_experiments([label for label in parsed if label not in folders], datasets, copies)
+            experiments = _open_experiments(request.without_folders(), datasets, copies)
             written, new = open_output(experiments[0].dataset)
             scored = _score_experiments(experiments, request)
-        columns = [*(scored.methods[label] for label in parsed), *scored.trivial]
+        columns = [*(scored.methods[label] for label in request.labels), *scored.trivial]
         columns += next(filter(None, (method.real_video() for method in columns)), [])
         common = set.intersection(*(set(column.clip_frames()) for column in columns))
         clips = [clip for clip in scored.clips if clip.name in common]
@@ -132,18 +111,6 @@ def run(
     return status
 
 
-def _label_and_model(name: str, datasets: list[str], on: str | None) -> tuple[str, str] | None:
-    """Parses MODEL and LABEL=MODEL, for --on. Returns None for a revision, and for a folder of videos."""
-    label, _, text = name.partition("=")
-    for own_label, model in ((name, name), (label, text)):
-        is_named = model.partition("@")[0] in datasets or model.startswith(hub.SHARED)
-        if model and (is_named or (find_networks(Path(model).expanduser()) / "generator.json").is_file()):
-            if not on and model not in datasets:
-                raise InputError(f"{model} is a model without scores: name the dataset to score it on with --on")
-            return (own_label, model) if on else None
-    return None
-
-
 def _open_benchmark(name: str, segmenter: str | None, gate: Gate | None) -> tuple[Benchmark, params.Entry | None]:
     finished, entry = model_status.open_current(name)
     scored = ScoredDataset.of(finished.folder, entry, segmenter)
@@ -155,13 +122,14 @@ def _open_benchmark(name: str, segmenter: str | None, gate: Gate | None) -> tupl
 
 
 def _open_models(
-    request: Request, names: dict[str, str], datasets: list[str], on: str, generator: Path | None, copies: Path
+    request: Request, datasets: list[str], on: str, generator: Path | None, copies: Path
 ) -> list[JudgedModel]:
-    """`names`: the model of each label, except for revisions. A revision alone takes the only dataset that is named."""
+    """A revision without a dataset takes the only one that is named."""
+    names = request.models
     trained = {name for name in datasets if not load(paths.PARAMS).entry(name).is_test_only}
     named = {name.partition("@")[0] for name in names.values()} & trained or {on} & trained or trained
     models = []
-    for number, label in enumerate(label for label in request.labels if label not in request.folders):
+    for number, label in enumerate(request.without_folders()):
         if label in names:
             folder = find_model(names[label])
             if generator and is_custom(folder.networks):
@@ -169,7 +137,7 @@ def _open_models(
             else:
                 require_trained_code(folder)
             models.append(JudgedModel.of(label, folder))
-        elif _is_revision(label.rpartition(":")[0] or label):
+        elif is_revision(label.rpartition(":")[0] or label):
             models.append(_experiment(label, datasets, named, copies / str(number)).as_model(generator))
         else:
             raise InputError(f"{label} is no dataset, revision or folder of a model{did_you_mean(label, datasets)}")
@@ -206,50 +174,6 @@ def _score_experiments(experiments: list[Experiment], request: Request) -> Score
         methods |= _score_on_same_frames(experiments, request)
     trivial = methods[(own or experiments[0]).label].baselines() if request.baselines else []
     return Scored(methods, trivial, clips, experiments[0].groups() if are_same else {})
-
-
-def _label_and_folder(name: str, datasets: list[str]) -> tuple[str, Path | None]:
-    """Parses LABEL=FOLDER. Anything else has no folder, including an experiment with a name such as lr=0.1."""
-    label, equals, text = name.partition("=")
-    if "=" in text and not Path(text).expanduser().exists():  # a label such as cfg=7.5
-        label, equals, text = name.rpartition("=")
-    if name in datasets or not (equals or Path(name).is_dir()) or _is_revision(name.rpartition(":")[0] or name):
-        return name, None
-    if not (label and text):
-        scores_only = " of scores" if Path(name, "metrics.json").is_file() else ""
-        problem = "lacks its label or its folder" if equals else f"is a folder{scores_only}"
-        raise InputError(f"{name} {problem}: name the generated videos of a method as LABEL=FOLDER")
-    folder = Path(text).expanduser()
-    if not (folder.exists() or is_pattern(folder)):
-        raise InputError(f"{name}: there is no folder {folder}: name the one with the videos of {label}")
-    return label, folder
-
-
-def _pairing_options(
-    labels: list[str], given_frames: int | None, options: dict[str, Sequence[str]]
-) -> dict[str, PairingOptions]:
-    """Returns the options of each folder. `options`: the values of each flag, as LABEL=VALUE."""
-    values: dict[str, dict[str, Any]] = {label: dict.fromkeys(options) for label in labels}
-    for flag, texts in options.items():
-        for text in texts:
-            label, _, value = text.rpartition("=")
-            if label not in labels:
-                raise InputError(f"{flag} {text}: write LABEL=VALUE, with the label of a LABEL=FOLDER")
-            if flag == "--fit" and value not in FITS:
-                raise InputError(f"--fit {text}: choose from {', '.join(FITS)}")
-            if flag == "--offset" and not re.fullmatch(r"[-+]?\d+(\.\d+)?", value):
-                raise InputError(f"--offset {text}: give a number of frames, such as {label}=1 or {label}=-1")
-            values[label][flag] = float(value) if flag == "--offset" else value
-    return {
-        label: PairingOptions(own["--pair-by"], own["--offset"], own["--fit"], given_frames, prefix=f"{label}=")
-        for label, own in values.items()
-    }
-
-
-def _is_revision(name: str) -> bool:
-    with suppress(DvcException, ValueError):
-        return bool(open_revision(name).exists(paths.PARAMS.as_posix()))
-    return False
 
 
 def _open_experiments(labels: list[str], datasets: list[str], copies: Path) -> list[Experiment]:

@@ -66,4 +66,4 @@ def _show_scores(dataset: str, entry: params.Entry) -> None:
         legend = "* marks the best value. Arrows point to better ones; sharpness is best at 1."
         log.say("\n".join(["", *as_lines(table.labels, table.rows), legend, table.result, ""]))
         if entry.segmentation.backend and "miou" not in scores["vid2vid"]:
-            log.say("For an mIoU, set evaluate.segmenter: by default, a model does not judge labels that it has made.")
+            log.say("There is no mIoU, because no independent segmentation model is available: set evaluate.segmenter.")

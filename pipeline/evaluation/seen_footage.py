@@ -45,11 +45,11 @@ class TrainingFootage:
     """What a model has learned from."""
 
     files: Mapping[str, Spans]
-    """By what messages call them."""
+    """The raw files that it has learned, by their description in messages."""
     clips: Mapping[Path, range]
     """The folder and the frames of each training clip that is here."""
     sequences: frozenset[str] = frozenset()
-    """Those of the scored dataset that have training clips."""
+    """The sequences of the scored dataset that have training clips."""
 
     @classmethod
     def of_dataset(cls, clips: Path, dataset: Path, train: Path | None) -> TrainingFootage:
@@ -60,7 +60,7 @@ class TrainingFootage:
 
 
 def training_clips(clips: Path, dataset: Path) -> dict[Path, range]:
-    """Leaves out those that were not pulled."""
+    """Returns the folder and the frames of each training clip that has been pulled."""
     rows = read_index(dataset, "train").to_dict("records")
     rows = [row for row in rows if (clips / row["clip"] / "frames.zip").is_file()]
     return {clips / row["clip"]: range(row["start"], row["start"] + row["num_frames"]) for row in rows}

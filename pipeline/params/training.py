@@ -358,7 +358,7 @@ class Train(PhaseSettings):
 
     @property
     def full_step_share(self) -> float:
-        """That of a training from random weights."""
+        """The `step_share` for networks that start from random weights, such as the image generator."""
         return self.step_share / FINE_TUNING_SHARE if self.is_fine_tuning else self.step_share
 
     def for_comparison(self) -> Train:

@@ -21,7 +21,7 @@ from pipeline.runtime.hashing import file_sha256, key_of
 NEW_CLIP_WEIGHT = 3
 """With equal weights, a new scene stays behind a full training, while the old ones get ahead of it."""
 FILES = ("generator.safetensors", "generator.json", provenance.FILE)
-"""Of a start. The last one says what footage the model and its ancestors have learned."""
+"""The files to copy. The record lists the footage that the model and its ancestors have learned."""
 
 
 @dataclass(frozen=True)
@@ -45,9 +45,8 @@ class Start:
         if not (files := [*filter(Path.is_file, (paths.networks(output) / name for name in FILES))]):
             advice = f"run {pull}" if locked else f"train one with `vid2vid run {dataset}`"
             raise InputError(f"--fine-tune: {dataset} has no model here to continue: {advice}")
-        if (md5 := locked.get(table := paths.manifest(output))) and md5 != (
-            table.is_file() and dvc_lock.file_md5(table)
-        ):
+        table = paths.manifest(output)
+        if table in locked and not (table.is_file() and dvc_lock.file_md5(table) == locked[table]):
             raise InputError(f"--fine-tune: {output} is not the model in dvc.lock: run {pull}")
         return cls(dataset, paths.starts(dataset) / key_of({file.name: file_sha256(file) for file in files})[:8])
 

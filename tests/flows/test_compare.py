@@ -12,6 +12,7 @@ import pytest
 from PIL import Image
 
 from flows import compare
+from flows.compare_request import Request
 from flows.experiments import Experiment
 from pipeline import paths
 from pipeline.__main__ import main
@@ -62,6 +63,15 @@ def test_our_own_frames_reproduce_the_scores_of_the_report(capsys):
     assert of_score["fake"]["sharpness"] == pytest.approx(of_report["vid2vid"]["sharpness"])
     with pytest.raises(SystemExit, match=r"scored is a folder of scores: .* LABEL=FOLDER"):
         main(["compare", "base", "scored"])
+
+
+def test_a_labelled_folder_with_weights_holds_videos_unless_models_are_scored_on_a_dataset():
+    """The folder of a method of the tables has both."""
+    names = ["base", "method=data/base/train"]
+    options = {"--pair-by": [], "--offset": [], "--fit": []}
+    plain, on = (Request.parse(names, ["base"], options, None, on=on, common_frames=False) for on in (None, "base"))
+    assert (plain.models, plain.folders) == ({}, {"method": Path("data/base/train")})
+    assert (on.models, on.folders) == ({"base": "base", "method": "data/base/train"}, {})
 
 
 def test_a_shared_segmenter_is_an_equal_setting():

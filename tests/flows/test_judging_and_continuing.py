@@ -144,7 +144,7 @@ def test_other_classes_and_sizes_are_converted_as_in_python(capsys):
     main(["run", "own", "--stage", "dataset"])
     with pytest.raises(SystemExit, match=r"m needs edges, but own has labels .* set its edges.backend"):
         main(["compare", "m", "--on", "own"])
-    assert "generates 256x128, as in its training" in printed(capsys, "compare pretrained/street --on own")
+    assert "generates frames of 256x128, as in its training" in printed(capsys, "compare pretrained/street --on own")
     (clip,) = Path("data/own/segmentation").glob("*/")
     labels = arrays.reading(clip / "segmentation.zip")["label"][:]
     expected = np.stack([*vid2vid.load("pretrained/street").generate(labels, palette={0: None, 1: "road", 2: "sky"})])

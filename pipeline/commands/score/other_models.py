@@ -1,4 +1,4 @@
-"""A model of `compare --on`: generates the test clips of any dataset, and says in what it differs from that."""
+"""A model of `compare --on`: generates the test clips of any dataset, and describes how its training differed."""
 
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
@@ -87,12 +87,11 @@ class JudgedModel:
         }
         if not self.data:
             return TrainingFootage(files, {})
-        own = TrainingFootage.of_dataset(self.data / "clips", self.data / "dataset", None)
+        clips, dataset = self.data / "clips", self.data / "dataset"
         if "training_files" not in self.record:
-            files[f"a training file of {self.label}"] = seen_footage.training_files(
-                self.data / "clips", self.data / "dataset"
-            )
-        return TrainingFootage(files, own.clips, own.sequences if self.data == scored else frozenset())
+            files[f"a training file of {self.label}"] = seen_footage.training_files(clips, dataset)
+        sequences = read_index(dataset, "train")["sequence"] if self.data == scored else ()
+        return TrainingFootage(files, seen_footage.training_clips(clips, dataset), frozenset(sequences))
 
     def usable_maps(self, maps: Maps, clip: str, dataset: str) -> Maps:
         """Returns those of a dataset's maps that the model was trained on. It can find instances in labels."""
@@ -142,7 +141,9 @@ class JudgedModel:
             notes.append(f"{self.label} sees only the {' and '.join(self.model.kind.names())}.")
         if own_size != size:
             notes.append(
-                "{} generates {}x{}, as in its training, which is then upscaled.".format(self.label, *own_size)
+                "{} generates frames of {}x{}, as in its training, and these are upscaled.".format(
+                    self.label, *own_size
+                )
             )
         if differences := ", ".join(self._differences(maps, clips)):
             marks.append(OTHER_MAPS)

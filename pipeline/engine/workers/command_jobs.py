@@ -29,7 +29,7 @@ class CommandJobs(ClipSubjobs):
 
     @classmethod
     def like(cls, stage: str, settings: Any, keys: Mapping[str, Any], machine: params.Machine) -> CommandJobs:
-        """The calls do the work of `stage`. All depend on `settings`, and that of each clip on its value in `keys`."""
+        """Returns jobs for the work of `stage`. A clip's cache key has `settings`, and its value in `keys`."""
         store, declared = Store(paths.store()), STAGES[stage]
         modules = fingerprint.reached_modules(*root_modules(declared, None))
         fields = {

@@ -145,7 +145,7 @@ def describe_segmenter(test: Mapping[str, Any]) -> str:
     labels = {
         "given": "the ground-truth labels",
         "predicted": "predicted labels",
-        "own": "labels that it has made itself, which flatters the real video and its own errors",
+        "own": "labels that it has made itself, so its scores are optimistic",
     }
     unknown = format_names(segmenter["unknown_classes"], most=20)
     ignored = f" It lacks these classes, whose pixels are ignored: {unknown}." if unknown else ""
